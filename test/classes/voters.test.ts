@@ -15,11 +15,15 @@ test.skipIf(reason !== null)("a coordinator without flash gives away its office 
     const slow = await cluster.serving();
     await operator.must(`admin drive set ${cluster.nodes.flatMap((node) => (node === slow ? [] : node.data)).join(" ")} --class ssd`);
     await operator.must(`admin drive set ${slow.data[0]} --class hdd`);
-    await cluster.until((nodes) => nodes.every(({ number, replicas, leads }) => (number === slow.number ? replicas + leads === 1 : replicas === 4)));
+    await cluster.until((nodes) =>
+      nodes.every(({ number, replicas, leads }) => (number === slow.number ? replicas + leads === 1 : replicas === 4)),
+    );
     await operator.write("after", 1);
     await operator.compare();
 
-    expect(await operator.must("admin status --long")).toMatch(/resident, of a budget of 1.00 GiB; the cache of the state has .* of 272 MiB/);
+    expect(await operator.must("admin status --long")).toMatch(
+      /resident, of a budget of 1.00 GiB; the cache of the state has .* of 272 MiB/,
+    );
     expect(await operator.metrics(slow)).toContain(`cfs_memory_budget_bytes ${2 ** 30}`);
     const hosts = async () => (JSON.parse(await operator.must("admin host list --json")) as HostListReply).hosts;
     await expect.poll(hosts, { timeout: 60_000 }).toMatchObject([{ serverMemory: { budgetBytes: 2 ** 32 } }]);

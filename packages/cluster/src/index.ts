@@ -29,7 +29,7 @@ export { mustNotBeRemoved } from "./peers/removal-check.ts";
 export { searchAddresses } from "./peers/address-search.ts";
 export { mustHaveNoTwin } from "./peers/twin-check.ts";
 export { ReplicaOverview } from "./replicas/replica-overview.ts";
-export { chooseVoters } from "./replicas/replica-plan.ts";
+export { areVotersSpread, chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
 export { callsOfNode, enterBy, lostMajority } from "./serving-calls.ts";
 export type { OwnCalls, ServingCalls, ServingCallsParts } from "./serving-calls.ts";
 export { Serving } from "./serving.ts";

@@ -7,7 +7,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
-import { statSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -39,13 +39,18 @@ async function connect({ address }: TestNode): Promise<SessionClient> {
 }
 
 /** The bytes of such files lie in the state. */
-async function fill(cluster: NodeCluster): Promise<InodeNumber[]> {
+async function fill(cluster: NodeCluster, node: TestNode): Promise<InodeNumber[]> {
   const mount = await cluster.mount();
-  const inos = Array.from({ length: fileCount }, (_, number) => {
-    writeFileSync(join(mount.path, `${number}`), randomBytes(4000));
-    return statSync(join(mount.path, `${number}`)).ino as InodeNumber;
-  });
+  for (let number = 0; number < fileCount; number++) writeFileSync(join(mount.path, `${number}`), randomBytes(4000));
   await mount.umount();
+  const client = await connect(node);
+  const inos: InodeNumber[] = [];
+  for (let cookie: number | undefined = 0; cookie !== undefined;) {
+    const { entries }: Awaited<ReturnType<SessionClient["fetchDirectory"]>> = await client.fetchDirectory(rootInode, cookie, 1000, false);
+    inos.push(...entries.map(({ ino }) => ino));
+    cookie = entries.at(-1)?.cookie;
+  }
+  await client.close();
   return inos;
 }
 
@@ -70,7 +75,7 @@ async function measure(): Promise<Record<string, number>> {
   const prepare = ({ data: [drive = ""] }: TestNode): Promise<void> => mountSeekingDisk(drive);
   await using cluster = await NodeCluster.start({ nodes: 1, drives: 1, serverFlags: ["--memory", "512M", "--shards", "4"], prepare });
   const [node] = cluster.nodes as [TestNode];
-  const inos = await fill(cluster);
+  const inos = await fill(cluster, node);
   await node.end("SIGTERM");
   await cluster.restart(node);
   await using stack = new AsyncDisposableStack();

@@ -15,19 +15,37 @@ interface PlanFlags {
   readonly racks: number;
   readonly drives: readonly DriveGroup[];
   readonly redundancy: Redundancy;
+  readonly files?: number;
   readonly rebuildRate?: number;
   readonly network?: number;
 }
 
 /** As many as a cluster can have. */
 const hostsMax = 512;
+const filesMax = 100e9;
 
 function rebuildText({ outcome, durationMs, limit }: Rebuild): string {
   if (durationMs === null) return outcome === "lost" ? "none; the file system does not survive it" : "waits for a replacement";
   return `${formatDuration(durationMs / 1000)}${outcome === "re-encoded" ? " to re-encode all data" : ""}, limited by the ${limit}`;
 }
 
-function printAssumptions({ assumptions }: ClusterPlan, ui: Ui): void {
+function printNeeds({ needs }: ClusterPlan, ui: Ui): void {
+  const timeOf = (durationMs: number): string => formatDuration(durationMs / 1000);
+  const copies = `${counted(needs.copyCount, "drive")}${needs.lacksFlash ? ", which these hosts lack" : ""}`;
+  ui.print(`extrapolated to ${formatBytes(needs.dataBytes)} in ${counted(needs.fileCount, "file")} (--files), for each host:`);
+  ui.table(
+    ["", ""],
+    [
+      ["memory", `${formatBytes(needs.memoryBytesMin)} at least; ${formatBytes(needs.memoryBytesForAll)} cache all metadata`],
+      ["flash", `${formatBytes(needs.flashBytes)} for ${formatBytes(needs.stateBytes)} of metadata, on ${copies}`],
+      ["rebuild", `${timeOf(needs.driveRebuildMs)} of processor time for the largest drive`],
+      ["fsck", `${timeOf(needs.fsckMs)} of processor time`],
+      ["scrub", `${timeOf(needs.scrubMs)} at its default pace`],
+    ],
+  );
+}
+
+function printAssumptions({ assumptions, needs: { measured } }: ClusterPlan, ui: Ui): void {
   const { usedShare, rebuildBytesPerSecond: rate, networkBytesPerSecond, hddBytesPerSecond, ssdBytesPerSecond } = assumptions;
   const rateText = rate >= parseRebuildRate("none") ? "no limit" : `${formatBytes(rate)}/s`;
   ui.print("assumptions:");
@@ -35,6 +53,10 @@ function printAssumptions({ assumptions }: ClusterPlan, ui: Ui): void {
   ui.print(`  rebuilds at best, with ${100 * usedShare} % of the space in use, one class after the other`);
   ui.print(`  each host: ${rateText} (--rebuild-rate), ${Number((networkBytesPerSecond / 125e6).toFixed(2))} Gbit/s (--network)`);
   ui.print(`  each hdd gives a rebuild ${formatThroughput(hddBytesPerSecond)}, and any other drive ${formatThroughput(ssdBytesPerSecond)}`);
+  ui.print(
+    `  one server on each host, with costs as measured on ${formatBytes(measured.dataBytes)} in ${counted(measured.fileCount, "file")}`,
+  );
+  ui.print("  files of up to 4 KiB add their data to the metadata");
 }
 
 function printPlan(plan: ClusterPlan, ui: Ui): void {
@@ -70,13 +92,15 @@ function printPlan(plan: ClusterPlan, ui: Ui): void {
     ),
   );
   ui.print();
+  printNeeds(plan, ui);
+  ui.print();
   printAssumptions(plan, ui);
 }
 
 export function adminPlanCommand(ui: Ui): Command {
   return newCommand({
     name: "plan",
-    description: "show space, safety and rebuild times of hardware; it needs no cluster",
+    description: "show space, safety, memory and times of hardware; it needs no cluster",
     examples: [
       ["cfs admin plan --hosts 12 --drives 2x4TB:ssd,10x20TB:hdd", "flash in front of disks"],
       ["cfs admin plan --hosts 24 --racks 12 --drives 8x8TB:ssd", "whole racks may fail"],
@@ -91,12 +115,14 @@ export function adminPlanCommand(ui: Ui): Command {
     .option("--hosts <count>", "the number of equal hosts", flag(countBetween(1, hostsMax)), 1)
     .option("--racks <count>", "spread the hosts over so many failure domains", flag(countBetween(1, hostsMax)), 1)
     .option("--redundancy <code>", "auto, a code such as 8+2, or copies:2", flag(parseRedundancy), "auto")
+    .option("--files <count>", "such as 20M or 1G (default: one for each 2.5 MB)", flag(countBetween(1, filesMax)))
     .option("--rebuild-rate <rate>", "as for cfs server start", flag(parseRebuildRate))
     .option("--network <speed>", "of each host (default: 10Gbit)", flag(parseNetwork))
-    .action(async ({ hosts, racks, drives, redundancy, rebuildRate, network }: PlanFlags) => {
+    .action(async ({ hosts, racks, drives, redundancy, files, rebuildRate, network }: PlanFlags) => {
       if (racks > hosts) throw new UsageError(`${counted(hosts, "host")} cannot fill ${racks} racks; --hosts counts those of all racks`);
       const { planCluster } = await import("@cfs/server");
-      const plan = planCluster({ hosts, racks, drives, redundancy, rebuildBytesPerSecond: rebuildRate, networkBytesPerSecond: network });
+      const rates = { rebuildBytesPerSecond: rebuildRate, networkBytesPerSecond: network };
+      const plan = planCluster({ hosts, racks, drives, redundancy, fileCount: files, ...rates });
       ui.result(plan, () => printPlan(plan, ui));
     });
 }

@@ -4,7 +4,7 @@
  */
 import { mayFailOf } from "@cfs/api";
 import type { MayFail, SafetyOption } from "@cfs/api";
-import { chooseVoters, copiesFor, spareUnitsOf, voterCountMax } from "@cfs/cluster";
+import { areVotersSpread, chooseVoters, copiesFor, metadataNodesMax, spareUnitsOf, voterCountMax } from "@cfs/cluster";
 import { CfsError, codeText } from "@cfs/core";
 import type { Redundancy } from "@cfs/core";
 import { planCopies, rankDrives, reserveOf, restingSpace, safetyChoices } from "@cfs/drives";
@@ -15,6 +15,8 @@ import type { Tolerance } from "@cfs/storage";
 import { spareDrivesOf } from "../admin/file-info.ts";
 import { lineOf } from "../admin/reasons.ts";
 import { safetyOptions, safetyReason } from "../admin/safety-report.ts";
+import { hostNeedsOf } from "./host-needs.ts";
+import type { HostNeeds, NeedFacts } from "./host-needs.ts";
 import { rebuildOf } from "./rebuild-time.ts";
 import type { Assumptions, BoughtDrive, Rebuild } from "./rebuild-time.ts";
 
@@ -31,6 +33,7 @@ export interface Purchase {
   /** Of each host. */
   readonly drives: readonly DriveGroup[];
   readonly redundancy: Redundancy;
+  readonly fileCount?: number | undefined;
   readonly rebuildBytesPerSecond?: number | undefined;
   readonly networkBytesPerSecond?: number | undefined;
 }
@@ -67,6 +70,7 @@ export interface ClusterPlan {
   /** The usual layout once the small drives are full; null if they last. */
   readonly laterCode: string | null;
   readonly classes: readonly ClassPlan[];
+  readonly needs: HostNeeds;
   readonly assumptions: Assumptions;
 }
 
@@ -92,18 +96,24 @@ function drivesOf(nodes: readonly NodeRecord[], groups: readonly DriveGroup[]): 
   );
 }
 
-function metadataToleranceOf(nodes: NodeRecord[], planner: Planner, redundancy: Redundancy): Tolerance {
+interface Metadata extends Pick<NeedFacts, "voterCount" | "servingCount" | "copyCount"> {
+  readonly tolerance: Tolerance;
+}
+
+function metadataOf(nodes: NodeRecord[], planner: Planner, redundancy: Redundancy): Metadata {
   const domains = failureDomains(nodes);
   const countMax = voterCountMax({ nodes, isAuto: true }, [redundancy]);
   const voters = chooseVoters({ nodes, voterCountMax: countMax, voters: [1], leader: 1, isUp: () => true, isLost: () => false });
   const ofHost = planner.writable.filter(({ node }) => node === 1).map(({ driveClass = "" }) => ({ driveId: "", driveClass, isFit: true }));
   const copiesMin = copiesFor(planner.targets.ideal({ redundancy }).m, voters.length, nodes.length >= 6);
-  const { copyCount } = planCopies(rankDrives(ofHost), copiesMin);
-  return {
-    drives: spareDrivesOf(voters.map(() => Math.min(copyCount, ofHost.length))),
+  const copyCount = Math.min(planCopies(rankDrives(ofHost), copiesMin).copyCount, ofHost.length);
+  const tolerance = {
+    drives: spareDrivesOf(voters.map(() => copyCount)),
     nodes: spareUnitsOf(voters, voters.length, (node) => node),
     domains: spareUnitsOf(voters, voters.length, (node) => domains.get(node) ?? node),
   };
+  const servingCount = areVotersSpread(nodes) ? Math.min(nodes.length, metadataNodesMax) : voters.length;
+  return { tolerance, voterCount: voters.length, servingCount, copyCount };
 }
 
 function assumptionsOf({ rebuildBytesPerSecond = rebuildBytesPerSecondDefault, networkBytesPerSecond = 10e9 / 8 }: Purchase): Assumptions {
@@ -111,7 +121,7 @@ function assumptionsOf({ rebuildBytesPerSecond = rebuildBytesPerSecondDefault, n
 }
 
 export function planCluster(purchase: Purchase): ClusterPlan {
-  const { hosts, racks, redundancy } = purchase;
+  const { hosts, racks, redundancy, fileCount } = purchase;
   const [nodes, assumptions] = [nodesOf(purchase), assumptionsOf(purchase)];
   const drives = drivesOf(nodes, purchase.drives);
   const planner = new Planner(drives, drives.length);
@@ -136,7 +146,7 @@ export function planCluster(purchase: Purchase): ClusterPlan {
   });
   const fresh = targets.fresh({ redundancy, driveClass: targets.defaultClass(false) });
   const tolerances = [fresh, ...parts.map(({ target }) => target)].map((target) => planner.toleranceOfNew(target));
-  const metadata = metadataToleranceOf(nodes, planner, redundancy);
+  const metadata = metadataOf(nodes, planner, redundancy);
   const choices = safetyChoices(drives, redundancy);
   const [conflict, usual] = [safetyReason(choices, shown), targets.ideal({})];
   const canRebuild = classes.every(({ data }) => data === null || data.hostRebuild.durationMs !== null);
@@ -155,11 +165,12 @@ export function planCluster(purchase: Purchase): ClusterPlan {
         )
       : null,
     newCode: codeText(fresh),
-    mayFail: shown(tolerances.reduce((one, other) => lowerOf(one, other), metadata)),
+    mayFail: shown(tolerances.reduce((one, other) => lowerOf(one, other), metadata.tolerance)),
     safety: safetyOptions(choices, shown),
     conflict: conflict && lineOf(conflict),
     laterCode: planner.sizedK < usual.k ? codeText({ k: planner.sizedK, m: usual.m }) : null,
     classes,
+    needs: hostNeedsOf({ ...metadata, usableBytes, fileCount, drivesOfHost: drives.filter(({ node }) => node === 1) }, assumptions),
     assumptions,
   };
 }
