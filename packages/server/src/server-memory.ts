@@ -5,7 +5,7 @@ import { budgetOf, formatBytes, smallBudget, usableMemoryBytes } from "@cfs/core
 import type { Budget, Clock, Logger } from "@cfs/core";
 import { letHeapGrow } from "@cfs/native";
 import { StateMemory } from "@cfs/storage";
-import type { NodeDetails } from "./admin/details.ts";
+import type { MemoryParts } from "./admin/memory-details.ts";
 import { spareFilesOfThisProcess } from "./process-limits.ts";
 
 export interface MemoryOptions {
@@ -14,9 +14,7 @@ export interface MemoryOptions {
   readonly memoryBytes?: number | undefined;
 }
 
-export interface ServerMemory {
-  readonly budget: Budget;
-  readonly stateMemory: StateMemory;
+export interface ServerMemory extends MemoryParts {
   /** By how much the caches of records may exceed their smallest size now. */
   readonly recordScale: () => number;
   /** Null where /proc cannot be read, as without a free descriptor. */
@@ -54,10 +52,4 @@ function useOf({ totalBytes }: Budget): MemoryUse | null {
   } catch {
     return null;
   }
-}
-
-export function memoryDetails({ budget, stateMemory }: Pick<ServerMemory, "budget" | "stateMemory">): NodeDetails["memory"] {
-  const [{ rss, heapUsed }, { totalBytes, stateCacheBytes, poolBytes }] = [process.memoryUsage(), budget];
-  const shares = { totalBytes, stateCacheBytes, stateCacheUsedBytes: stateMemory.cacheUsedBytes };
-  return { residentBytes: rss, heapBytes: heapUsed, poolBytes, budget: shares };
 }

@@ -13,7 +13,7 @@ test.each([
   ["auto", { requestBytes: 1 }, 0.5],
   ["auto", { usableBytes: 0.375 * gibibyte }, 0.375],
   ["1%", { usableBytes: gibibyte }, 0.25],
-])("%j with %j is %d GiB", (text, facts, size) => {
+])("%j with %j is %d GiB", (text: string, facts: Partial<typeof host>, size: number) => {
   expect(memoryBytesOf(parseMemory(text), { ...host, ...facts })).toBe(size * gibibyte);
 });
 

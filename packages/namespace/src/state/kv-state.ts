@@ -148,6 +148,7 @@ export class KvState implements State, ContentState {
 
   #drain(): KvWrite[] {
     const batch: KvWrite[] = [];
+    this.prefetcher.endRehearsal();
     this.quotas.putBack();
     for (const cache of this.#caches) cache.drain(batch);
     return batch;

@@ -13,8 +13,6 @@ import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
-import { memoryDetails } from "../server-memory.ts";
-import type { ServerMemory } from "../server-memory.ts";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
@@ -23,6 +21,8 @@ import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
+import { memoryDetails } from "./memory-details.ts";
+import type { MemoryParts } from "./memory-details.ts";
 import { numberReasons, numberShares } from "./number-health.ts";
 import { withOldFields } from "./old-fields.ts";
 import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
@@ -52,8 +52,8 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
-  readonly budget: ServerMemory["budget"];
-  readonly stateMemory: ServerMemory["stateMemory"];
+  readonly budget: MemoryParts["budget"];
+  readonly stateMemory: MemoryParts["stateMemory"];
   readonly blockThreads: { readonly description: string };
   readonly replicas: Replicas;
   /** Why the node cannot go on; null while it can. */

@@ -7,9 +7,9 @@ import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import { validityOf } from "@cfs/trust";
-import type { ServerMemory } from "../server-memory.ts";
+import type { MemoryParts } from "../admin/memory-details.ts";
 
-export interface NodeMetricsParts extends Pick<ServerMemory, "budget" | "stateMemory"> {
+export interface NodeMetricsParts extends MemoryParts {
   readonly identity: { readonly node: number; readonly clusterId: string };
   readonly clock: Pick<Clock, "patience">;
   /** As /healthz judges it. */

@@ -44,7 +44,9 @@ export function shapeOptions({ fileBytes, bufferBytes }: Shape): string {
   return `${tables};write_buffer_size=${bufferBytes};max_bytes_for_level_base=${levelBytes}`;
 }
 
-/** Indexes and filters lie in the cache, in pieces of a block. An open table pins only their top. */
+/**
+ * Indexes and filters lie in the cache, in pieces of a block. An open table pins only their top.
+ */
 const indexOptions =
   "index_type=kTwoLevelIndexSearch;partition_filters=true;cache_index_and_filter_blocks=true;pin_l0_filter_and_index_blocks_in_cache=true";
 
