@@ -25,7 +25,7 @@ async function linked(onDropped = (reason: string): void => expect.unreachable(r
   const [clock, pause] = [new ManualClock(), vi.fn<() => void>()];
   const sent: ServerMessage[] = [];
   const log = {
-    state: { superblock: nothing, session: () => ({ seq: 0, failures: [] }), inode: nothing },
+    state: { prefetcher: { isCold: false }, superblock: nothing, session: () => ({ seq: 0, failures: [] }), inode: nothing },
     whenRoom: () => new Promise(nothing),
     whenUnlocked: vi.fn<() => Promise<void> | null>(nothing),
   };
