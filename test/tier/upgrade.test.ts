@@ -23,22 +23,26 @@ async function replaceFiles(bed: TierBed, name: string): Promise<void> {
   await bed.until(({ bucketOnlyBytes, bothBytes, lagMs }) => bucketOnlyBytes === fileCount * fileBytes && bothBytes + lagMs === 0);
 }
 
-test.skipIf(why !== null)("policies and the collector work under both coordinators, and after the upgrade", { timeout: buildMs }, async () => {
-  const programs = [["--conditions=cfs-source", join(await builtRelease("83892ea5"), "../packages/cli/src/main.ts")]];
-  const prepareNode = async (node: TestNode): Promise<void> => void (node.program = programs.pop() ?? node.program);
-  await withTierBed({ nodes: 3, drives: 1, shards: 6, prepareNode }, async (bed) => {
-    const { cluster, first } = bed;
-    await vi.waitFor(() => bed.setTier("--retention", "1s"), patiently);
-    await bed.setPolicy(".", "s3");
-    await replaceFiles(bed, "first");
-    await replaceFiles(bed, "old");
-    for (const [at, { program }] of cluster.nodes.slice(0, 2).entries()) {
-      await first.end("SIGTERM");
-      first.program = program;
-      await cluster.restart(first);
-      await replaceFiles(bed, `new${at}`);
-    }
-    expect(await bed.must("admin", "drill")).toContain(`${fileCount} compared files are equal`);
-    await bed.fsck();
-  });
-});
+test.skipIf(why !== null)(
+  "policies and the collector work under both coordinators, and after the upgrade",
+  { timeout: buildMs },
+  async () => {
+    const programs = [["--conditions=cfs-source", join(await builtRelease("83892ea5"), "../packages/cli/src/main.ts")]];
+    const prepareNode = async (node: TestNode): Promise<void> => void (node.program = programs.pop() ?? node.program);
+    await withTierBed({ nodes: 3, drives: 1, shards: 6, prepareNode }, async (bed) => {
+      const { cluster, first } = bed;
+      await vi.waitFor(() => bed.setTier("--retention", "1s"), patiently);
+      await bed.setPolicy(".", "s3");
+      await replaceFiles(bed, "first");
+      await replaceFiles(bed, "old");
+      for (const [at, { program }] of cluster.nodes.slice(0, 2).entries()) {
+        await first.end("SIGTERM");
+        first.program = program;
+        await cluster.restart(first);
+        await replaceFiles(bed, `new${at}`);
+      }
+      expect(await bed.must("admin", "drill")).toContain(`${fileCount} compared files are equal`);
+      await bed.fsck();
+    });
+  },
+);

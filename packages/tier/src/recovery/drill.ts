@@ -9,7 +9,7 @@ import { CfsError, formatBytes, inParallel } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
 import type { ReadPath } from "@cfs/engine";
 import { findPaths } from "@cfs/engine";
-import { checkState, decodeInode, KvState, shardOf } from "@cfs/namespace";
+import { checkState, decodeInode, expectedRecords, KvState, shardOf } from "@cfs/namespace";
 import type { BlobCopy, Inode, KeySpace, Segment } from "@cfs/namespace";
 import { MirroredKv } from "@cfs/storage";
 import { FetchCache } from "../data/fetch-cache.ts";
@@ -70,7 +70,8 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
   const loader = await SetLoader.open({ bucket, kv, job }, { set, shardCount: head.shardCount, loadedCount: 0 });
   await loader.loadAll();
   const shards = loader.spaces;
-  const problems = (await checkState(shards, { signal: job.signal })).map(({ what, id, message }) => `${what} ${id}: ${message}`);
+  const metadataBytes = set.streams.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const problems = await check(shards, job, metadataBytes);
   const gaps = await findGaps(bucket, shards, false, job, settings.options.mode === "cache");
   const different = await compare(
     node,
@@ -86,6 +87,18 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
     ...missing.map(({ path, missingBytes, reason }) => `${path} lacks ${formatBytes(missingBytes)}: ${reason}`),
     ...[...paths.values()].map((path) => `${path} has other bytes in the bucket than in the cluster`),
   ];
+}
+
+/** The progress is the share of the records, in bytes of the metadata. */
+async function check(shards: readonly KeySpace[], job: Job, totalBytes: number): Promise<string[]> {
+  const totalCount = shards.reduce((sum, kv) => sum + expectedRecords(new KvState(kv).usage()), 1);
+  let readCount = 0;
+  const onRead = (count: number): void => {
+    readCount += count;
+    job.progress.doneBytes = Math.round(totalBytes * Math.min(1, readCount / totalCount));
+  };
+  beginPhase(job, "fsck", totalBytes);
+  return (await checkState(shards, { signal: job.signal, onRead })).map(({ what, id, message }) => `${what} ${id}: ${message}`);
 }
 
 /** Each file with content has the same chance. */
