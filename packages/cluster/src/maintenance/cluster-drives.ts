@@ -284,10 +284,10 @@ export class ClusterDrives {
       }
       const added = await this.#add(member.node, path, this.#chosenClassOf(member));
       if (added.driveId === member.driveId) return added;
-      const { unreadableBytes } = await engine.overview.current();
+      const { unreadableBytes, doubtfulBytes } = await engine.overview.current();
       const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
       // A lost drive that data may depend on stays in the table, so that it can come back.
-      await this.#leave(member, "replace", isLost && unreadableBytes === 0);
+      await this.#leave(member, "replace", isLost && unreadableBytes + doubtfulBytes === 0);
       return added;
     });
   }

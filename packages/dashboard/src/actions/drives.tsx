@@ -60,7 +60,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
   const isDrive = useIsDrive(drive.node, path.value);
   const isItself = isDrive && path.value === drive.path;
   const { data: status } = useStatus();
-  const unreadableBytes = (status && detailsOf(status).protection?.unreadableBytes) ?? 0;
+  const { unreadableBytes = 0, doubtfulBytes = 0 } = (status && detailsOf(status).protection) ?? {};
   const effect = isItself ? (
     <Refused why="this is the drive itself" next="choose another directory" />
   ) : (
@@ -70,6 +70,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
         cluster. Programs go on.
       </p>
       {isDrive && <p>This directory is a drive already, so the server has one drive less afterwards.</p>}
+      {unreadableBytes === 0 && doubtfulBytes > 0 && <p>Some file data may need the missing drives, so keep the old one.</p>}
       {unreadableBytes > 0 && (
         <p>{formatBytes(unreadableBytes)} of file data cannot be read now. A new drive does not bring them back, so keep the old one.</p>
       )}

@@ -26,6 +26,8 @@ export interface ProtectionDetails {
   /** `nodes` counts whole hosts, as it does where they stand in racks. */
   readonly countsHosts?: true;
   readonly unreadableBytes: number;
+  /** Only while it is not 0. */
+  readonly doubtfulBytes?: number;
   readonly degradedBytes: number;
   readonly nodeRiskBytes: number;
   readonly domainRiskBytes: number;

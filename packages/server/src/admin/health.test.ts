@@ -139,6 +139,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
     "warning",
     /cluster has started or changed, and has not checked yet/,
   ],
+  ["data that may be lost", { protection: { ...protection, doubtfulBytes: 1 } }, "critical", /may not be readable/],
   ["data that cannot be read", { protection: { ...protection, unreadableBytes: 1 } }, "critical", /cannot be read/],
   ["one drive only", { layout: { k: 1, m: 0 } }, "warning", /one drive holds all data, without redundancy/],
   ["drives that are all silent", { silentMs: 12_400 }, "critical", /^no drive has answered for 12 s: everything waits/],

@@ -130,9 +130,10 @@ function criticalOf(facts: HealthFacts): Reason[] {
       "as all are silent at once, look at what they share (controller, cable, host, a frozen file system) and into the kernel log";
     found.push(reason("drives-silent", text, { advice }));
   }
-  const { unreadableBytes } = facts.protection;
-  if (unreadableBytes > 0) {
-    const text = `${formatBytes(unreadableBytes)} of file data cannot be read, because too many drives are missing`;
+  const { unreadableBytes, doubtfulBytes = 0 } = facts.protection;
+  if (unreadableBytes + doubtfulBytes > 0) {
+    const what = unreadableBytes > 0 ? `${formatBytes(unreadableBytes)} of file data cannot be read` : "some file data may not be readable";
+    const text = `${what}, because too many drives are missing`;
     const advice = "bring back drives or servers; if they are lost for good, see docs/operating/disasters.md";
     found.push(reason("data-unreadable", text, { advice }));
   }

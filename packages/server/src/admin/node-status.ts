@@ -338,7 +338,7 @@ export class NodeStatus {
   get protection(): ProtectionDetails {
     const { engine, nodes, keeper } = this.#parts;
     const { census, isCurrent } = engine.overview;
-    const { unreadableBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
+    const { unreadableBytes, doubtfulBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
     // Nobody knows what the data of a dark shard survives.
     const { isWhole } = engine.shards.team;
     const data = isWhole ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
@@ -357,6 +357,7 @@ export class NodeStatus {
       domainLabel: isOneHost ? "host" : domainLabelOf(engine),
       ...(engine.segments.table.some(({ host }) => host !== undefined) && { countsHosts: true }),
       unreadableBytes,
+      ...(doubtfulBytes > 0 && { doubtfulBytes }),
       degradedBytes,
       nodeRiskBytes,
       domainRiskBytes,
