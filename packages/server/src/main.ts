@@ -56,7 +56,7 @@ import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { openMemory } from "./server-memory.ts";
 import type { MemoryOptions, ServerMemory } from "./server-memory.ts";
-import { mayNoteBatches, smallFileRule } from "./small-file-rule.ts";
+import { mayNoteBatches, smallFileRule, stemLengthOf } from "./small-file-rule.ts";
 import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
@@ -340,7 +340,7 @@ export async function openState(
   onFailed: (directory: string) => void,
 ): Promise<MirroredKv> {
   return MirroredKv.open(
-    { clock, log: logger, notes: { random, isAllowed: mayNoteBatches } },
+    { clock, log: logger, notes: { random, isAllowed: mayNoteBatches, stemLengthOf } },
     await stateDirectories(drives.list, drives.plan),
     {
       onMemberFailed: (directory, error) => {

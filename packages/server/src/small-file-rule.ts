@@ -9,7 +9,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import { decodeSuperblock, inlineKey, rulesWithBatches, rulesWithCatchUp, superblockKey } from "@cfs/namespace";
-import type { KvReader } from "@cfs/namespace";
+import type { KvKey, KvReader } from "@cfs/namespace";
 import type { ValueRule } from "@cfs/native";
 import { readStateHead, statePrefix } from "@cfs/replication";
 
@@ -26,6 +26,11 @@ export function smallFileRule(copy: Pick<KvReader, "get">): ValueRule | null {
 
 export function mayNoteBatches(store: Pick<KvReader, "get">): boolean {
   return storedRules(store) >= rulesWithCatchUp;
+}
+
+/** The key of a directory entry needs only its letter, its directory, and 20 bits of its hash. */
+export function stemLengthOf(key: KvKey): number {
+  return key[rule.keyOffset] === "D" && key.startsWith("s") ? rule.keyOffset + 13 : key.length;
 }
 
 function storedRules(copy: Pick<KvReader, "get">): number {

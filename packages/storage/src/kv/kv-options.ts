@@ -20,7 +20,12 @@ export interface MirroredKvParts {
   readonly clock: Clock;
   readonly log: Logger;
   /** Batches name their keys (last-batch.ts) once `isAllowed` has said so. Default: never. */
-  readonly notes?: { readonly random: Random; readonly isAllowed: (store: Pick<Engine, "get">) => boolean };
+  readonly notes?: {
+    readonly random: Random;
+    readonly isAllowed: (store: Pick<Engine, "get">) => boolean;
+    /** So many bytes tell the key from nearly all others. Default: all. */
+    readonly stemLengthOf?: (key: string) => number;
+  };
   readonly engines?: EngineMaker;
   /** Default: that of state-space.ts. */
   readonly hasSpace?: (directory: string, source?: string) => Promise<boolean>;

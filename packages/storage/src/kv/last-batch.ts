@@ -2,9 +2,9 @@
  * Each batch of a store with several copies leaves a note of what it has changed. A crash leaves
  * copies one batch apart at most, so a start repeats that batch from the freshest copy.
  *
- *     | 0xff, 32 times | "last" |  →  | batchNumber v | writer | writer before | form u8 | key … |
+ *     | 0xff, 32 times | "last" |  →  | batchNumber v | writer | writer before | form u8 | keys |
  *
- * Strings have their length first. Form 0 lists the keys, and form 1 the two ends of a range.
+ * Strings have their length first. Form 0 has noted-keys.ts, and form 1 the two ends of a range.
  *
  * Invariant: a batch is repeated only on the state from which it was made. Copies that have run
  * apart can have equal numbers, so each opening of the store writes under a random name.
@@ -13,6 +13,7 @@ import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { KvKey, KvWrite } from "@cfs/namespace";
 
 import type { Engine, MirroredKvParts } from "./kv-options.ts";
+import { decodeKeys, encodeKeys } from "./noted-keys.ts";
 import { encodeBatch, keyEnd } from "./rocks-engine.ts";
 import type { Marker, StoredBatch } from "./rocks-engine.ts";
 
@@ -20,8 +21,10 @@ export type Changed = readonly KvWrite[] | { readonly begin: KvKey; readonly end
 
 export const noteKey: KvKey = `${keyEnd}last`;
 const forms = { keys: 0, range: 1 } as const;
-/** More than any batch writes into its range. */
-const rangeBytesMax = 16 << 20;
+/** More than any batch writes into its ranges. */
+const rangeBytesMax = 32 << 20;
+/** Longer than the rest of any key that has a stem. */
+const stemEnd: KvKey = "\xff".repeat(1024);
 
 /** Null unless the copy has a readable note of this very batch. */
 function readNote(copy: Pick<Engine, "get">, batchNumber: number): { writer: string; before: string; rest: ByteReader } | null {
@@ -38,13 +41,15 @@ function readNote(copy: Pick<Engine, "get">, batchNumber: number): { writer: str
 export class BatchNotes {
   readonly #store: Pick<Engine, "get">;
   readonly #mayNote: (store: Pick<Engine, "get">) => boolean;
+  readonly #stemLengthOf: ((key: KvKey) => number) | undefined;
   readonly #name: string;
   readonly #writer: ByteWriter = new ByteWriter();
   #lastNumber: number | null = null;
 
-  constructor(store: Pick<Engine, "get">, { random, isAllowed }: NonNullable<MirroredKvParts["notes"]>) {
+  constructor(store: Pick<Engine, "get">, { random, isAllowed, stemLengthOf }: NonNullable<MirroredKvParts["notes"]>) {
     this.#store = store;
     this.#mayNote = isAllowed;
+    this.#stemLengthOf = stemLengthOf;
     this.#name = String.fromCharCode(...random.bytes(new Uint8Array(8)));
   }
 
@@ -56,7 +61,7 @@ export class BatchNotes {
     this.#lastNumber = batchNumber;
     writer.u8("begin" in changed ? forms.range : forms.keys);
     if ("begin" in changed) writer.latin1(changed.begin).latin1(changed.end);
-    else for (const { key } of changed) writer.latin1(key);
+    else writer.raw(encodeKeys(changed, this.#stemLengthOf));
     return encodeBatch([{ key: noteKey, value: writer.lend() }]);
   }
 }
@@ -67,13 +72,19 @@ export async function repeatLastBatch(source: Engine, marker: Marker, target: En
   if (own?.isComplete !== true || own.batchNumber !== marker.batchNumber - 1) return false;
   if (note === null || readNote(target, own.batchNumber)?.writer !== note.before) return false;
   const [{ rest }, keys, lists] = [note, [noteKey], [] as Buffer[]];
-  if (rest.u8() === forms.range) {
-    const range = { begin: rest.latin1(), end: rest.latin1(), bytesMax: rangeBytesMax };
-    const pages = [await target.page({ ...range, form: "deletes" }), await source.page({ ...range, form: "writes" })];
-    if (pages.some(({ next }) => next !== null)) return false;
-    lists.push(...pages.map(({ bytes }) => bytes));
+  const ranges = rest.u8() === forms.range ? [{ begin: rest.latin1(), end: rest.latin1() }] : [];
+  for (const { key, isStem } of ranges.length === 0 ? decodeKeys(rest.raw(rest.remaining)) : []) {
+    if (isStem) ranges.push({ begin: key, end: key + stemEnd });
+    else keys.push(key);
   }
-  while (rest.remaining > 0) keys.push(rest.latin1());
+  let bytesMax = rangeBytesMax;
+  for (const range of ranges) {
+    const pages = [await target.page({ ...range, bytesMax, form: "deletes" }), await source.page({ ...range, bytesMax, form: "writes" })];
+    for (const { bytes, next } of pages) {
+      if (next !== null || (bytesMax -= bytes.length) <= 0) return false;
+      lists.push(bytes);
+    }
+  }
   await target.write([...lists, ...encodeBatch(keys.map((key) => ({ key, value: source.get(key) })))], marker);
   return true;
 }

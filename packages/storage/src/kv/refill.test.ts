@@ -9,7 +9,7 @@ import { noteKey } from "./last-batch.ts";
 import { MirroredKv } from "./mirrored-kv.ts";
 import { RocksEngine } from "./rocks-engine.ts";
 
-const notes = { random: seededRandom(1), isAllowed: () => true };
+const notes = { random: seededRandom(1), isAllowed: () => true, stemLengthOf: (key: string) => (key < "k10002" ? 6 : Infinity) };
 let root = "";
 let writtenBytes = 0;
 const engines: EngineMaker = {
@@ -55,6 +55,8 @@ test.each([
   ["a write", 10, set("x")],
   ["a write", 5_000, set("x")],
   ["a delete", 10, (kv: MirroredKv) => kv.write([{ key: keyOf(1), value: null }])],
+  ["a delete without a stem", 10, (kv: MirroredKv) => kv.write([{ key: keyOf(5), value: null }])],
+  ["a write that shares its stem", 10, set("k10001".padEnd(260, "\xff"))],
   ["a deleted range", 10, (kv: MirroredKv) => kv.deletePage(keyOf(1), keyOf(3))],
   ["a packed page", 10, (kv: MirroredKv) => kv.writePacked("p", Uint8Array.of(1, 65, 1, 7, 1, 66, 0))],
 ])("a start repeats %s on a copy with %d records", async (_, count, change) => {
