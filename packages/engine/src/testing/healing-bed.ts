@@ -135,12 +135,16 @@ export class HealingBed {
   }
 
   /** By default in the present layout, and on the drives that the planner chooses. */
-  add(given: Partial<Pick<Segment, "k" | "m" | "places" | "fragmentBytes">> = {}): Segment {
+  add(given: Partial<Pick<Segment, "k" | "m" | "places" | "fragmentBytes" | "hasOwnCode">> = {}): Segment {
     const [id, { planner }] = [this.nextId, this.store];
     const { k = 1, m = 0, fragmentBytes = 4096 } = { ...planner.layout, ...given };
     const places = given.places ?? planner.choose({ k, m }, id)?.map((drive) => this.placeOn(drive)) ?? [];
     const { state } = this.list[this.#segmentCount++ % this.list.length] as Shard;
-    apply(state, { type: "publish", segment: { id, k, m, fragmentBytes, segmentBytes: k * fragmentBytes, places, chunks: [] }, swaps: [] });
+    apply(state, {
+      type: "publish",
+      segment: { ...given, id, k, m, fragmentBytes, segmentBytes: k * fragmentBytes, places, chunks: [] },
+      swaps: [],
+    });
     const segment = state.segment(id);
     assert(segment !== null, "the segment was accepted");
     segment.liveBytes = segment.segmentBytes;

@@ -202,3 +202,18 @@ test("with any drives, places and losses, the sums promise no more than the reco
     expect(new Map(said.result.loads)).toEqual(new Map(truth.result.loads));
   }
 });
+
+test("a rebuild does not wait for the sums of 256 cold shards with three codes", async () => {
+  const bed = new HealingBed({ drives: hosts(1, 9), shardCount: 256 });
+  for (const m of [2, 3, 4]) for (let at = 0; at < 256; at++) bed.add({ k: 8 - m, m, hasOwnCode: true });
+  bed.setDrive(0, {}, "lost");
+  bed.start();
+  let first = 0;
+  bed.rebuild = async (_segment, _fragment, to) => {
+    first ||= bed.readCount;
+    return bed.placeOn(to);
+  };
+  await bed.tick();
+  expect(first).toSatisfy((count) => count > 0 && count < 3_000, `${first} records`);
+  expect((await bed.trueCensus()).loadOf(0).fragments).toBe(0);
+});

@@ -65,6 +65,10 @@ const sampleCount = 32;
 const [misplacedMax, unreadableMax] = [8_192, 256];
 /** A rebalance asks after so many segments which drives are still too full. */
 const balanceStride = 32;
+/** Each pair of a shard and a drive has two sums for each code. So many are soon read. */
+const quickPairsMax = 256;
+/** With more, so many segments of lost drives are rebuilt beside the census. */
+const firstCountMax = 256;
 
 export class Finder {
   readonly #parts: FinderParts;
@@ -108,6 +112,26 @@ export class Finder {
       this.#seen = { planner, list, text: [...drives.sort(), ...list.map(({ id }) => id)].join(" ") };
     }
     return this.#seen.text;
+  }
+
+  /** The next census is the first of a new situation, and has many sums to read. */
+  get hasLongCensus(): boolean {
+    const pairCount = this.#parts.shards.list.length * this.#parts.store.planner.drives.size;
+    return pairCount > quickPairsMax && !this.hasFewSegments && this.#last.situation !== this.#situation;
+  }
+
+  /** Work that needs no census. */
+  async firstLost(): Promise<SegmentId[]> {
+    const [{ list }, { planner }] = [this.#parts.shards, this.#parts.store];
+    const listed = list.filter(({ state }) => state.derived.isComplete);
+    // The planner does not know removed drives, so the largest shard names them.
+    const [largest] = listed.toSorted((one, other) => other.state.usage().segments - one.state.usage().segments);
+    const sums = await largest?.turn(() => shardSumsOf(largest.state));
+    const drives = typeof sums === "string" ? [] : [...(sums?.fragmentCounts.keys() ?? [])];
+    const ids: SegmentId[] = [];
+    for (const index of drives.filter((drive) => (planner.drives.get(drive)?.presence ?? "lost") === "lost"))
+      for await (const { id } of readList(listed, index)) if (ids.push(id) === firstCountMax || this.#isClosed) return ids;
+    return ids;
   }
 
   /** Adds all shards to the census. */
@@ -175,7 +199,7 @@ export class Finder {
       for (const [at, part] of holders.entries()) {
         if (isShort || part.unspread.some((one) => one === name)) await part.shard.turn(() => part.readWhole(name, () => !this.#isClosed));
         else if (typeof name === "string" || at < sampleCount)
-          await part.shard.turn(() => part.readSample(name, Math.ceil(Math.min(sampleCount, this.exactCountMax) / parts.length)));
+          await part.shard.turn(() => part.readSample(name, Math.ceil(Math.min(sampleCount, this.exactCountMax || 1) / parts.length)));
       }
     }
   }

@@ -164,6 +164,7 @@ export class Healer {
 
   async #count(): Promise<void> {
     const { shards, store, finder, repairer, compactor, clock } = this.#parts;
+    if (finder.hasLongCensus) repairer.addFound(await finder.firstLost());
     this.#noteChanges();
     const beganMs = clock.monotonicMs();
     const coversMs = Math.min(this.#parts.unnamed.prune(), repairer.oldestMs);
