@@ -4,7 +4,7 @@
  */
 import { coverageByWord } from "../family.ts";
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
-import { standardMountRules } from "./mount-rules.ts";
+import { bySumsAbove, standardMountRules } from "./mount-rules.ts";
 import {
   drawClusterPlan,
   drawFeedPlan,
@@ -38,12 +38,13 @@ export const shardedFamily: Family = {
     ),
 };
 
+/** About half of its runs have segments, and heal by sums. The families below read the records. */
 export const clusterFamily: Family = {
   name: "cluster",
   about: "as sharded, with 3 to 8 servers that all serve: also partitions, joins, drains and rebuilds",
   planted: Object.keys(plantedClusterBugs),
   run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
-    runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, (random) =>
+    runMount(seed, options, { ...standardMountRules, ...(plantedClusterBugs[options.planted ?? ""] ?? bySumsAbove(0)) }, (random) =>
       withMoves(withLostAnswers(drawClusterPlan(random), random), random),
     ),
   coverage: coverageByWord,

@@ -58,3 +58,8 @@ export const standardMountRules: MountRules = {
   sharing: () => undefined,
   session: () => undefined,
 };
+
+/** Nodes with more segments than this heal and move as large ones do. */
+export function bySumsAbove(segmentCount: number): Partial<MountRules> {
+  return { engine: (_engine, { finder }) => void (finder.exactCountMax = segmentCount) };
+}

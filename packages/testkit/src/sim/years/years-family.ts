@@ -7,7 +7,7 @@
  */
 import { coverageByWord, noteViolation, outcomeOf, simulationOf } from "../family.ts";
 import type { Family } from "../family.ts";
-import { standardMountRules } from "../mount/mount-rules.ts";
+import { bySumsAbove, standardMountRules } from "../mount/mount-rules.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
 import { SafetyViolation } from "../violation.ts";
 import { AgingCluster } from "./aging-cluster.ts";
@@ -24,9 +24,6 @@ const planted: Readonly<Record<string, Partial<MountRules>>> = {
   healNothing: { engine: (_engine, { healer }) => void (healer.tick = () => Promise.resolve()) },
 };
 
-/** The nodes heal and move as large ones do. */
-const bySums: Partial<MountRules> = { engine: (_engine, { finder }) => void (finder.exactCountMax = 4) };
-
 export const yearsFamily: Family = {
   name: "years",
   about: "1 to 5 servers live for ten years, with unequal drives, wrong clocks and long pauses",
@@ -36,7 +33,7 @@ export const yearsFamily: Family = {
     const sim = simulationOf(seed, options);
     const cluster = new AgingCluster({
       sim,
-      rules: { ...standardMountRules, ...(seed % 2 === 0 && bySums), ...planted[options.planted ?? ""] },
+      rules: { ...standardMountRules, ...(seed % 2 === 0 && bySumsAbove(4)), ...planted[options.planted ?? ""] },
     });
     const [household, events] = [new Household(cluster), [] as string[]];
     const violation = await live(cluster, household, events).then(
