@@ -423,7 +423,10 @@ export class Containers {
 
   /** Gives the space of a fragment back. Harmless when it is gone already. */
   free({ container, offsetBytes }: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
-    return this.#shrink(container, term, () => this.#files.use(container, (file) => this.#io.punch(file, offsetBytes, sizeBytes)));
+    return this.#shrink(container, term, async () => {
+      await this.#files.use(container, (file) => this.#io.punch(file, offsetBytes, sizeBytes));
+      if (container < this.#finalBelow) this.#sealed.notePunch(container, offsetBytes, sizeBytes);
+    });
   }
 
   /** Cuts an old container to `usedBytes`, or removes it when nothing in it is used. */

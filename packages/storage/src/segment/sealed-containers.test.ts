@@ -58,3 +58,37 @@ test.each([true, false])("a swept container syncs each free, and goes with its l
   await Promise.all([last, last, first].map((place) => containers.free(place, 8192, by(2))));
   expect([await containers.listOld(), containers.openFile(1)]).toEqual([[], undefined]);
 });
+
+async function sweptWith(io: MemoryIo, count: number): Promise<(at: number, isRestarted?: boolean) => Promise<number[]>> {
+  let containers = await Containers.open(io, "/d");
+  const places = await Promise.all(Array.from({ length: count }, () => containers.store(io.pool.take(8192).fill(1), by(1))));
+  await containers.markSwept({ below: (await containers.seal(0, by(2))).end, lineage: 0 }, by(2));
+  return async (at, isRestarted = false) => {
+    if (isRestarted) containers = await containers.close().then(() => Containers.open(io, "/d"));
+    await containers.free(places[at], 8192, by(2));
+    return containers.listOld();
+  };
+}
+
+test.each([
+  ["reports no blocks for a while", { allocatedBytes: 0 }, null, false],
+  ["reports no size for a while", { allocatedBytes: 0, sizeBytes: 0 }, null, false],
+  ["reads zeros", {}, 1, false],
+  ["counts no blocks, and reads zeros", { allocatedBytes: 0 }, 1, true],
+  ["counts blocks late, and reads nothing", { allocatedBytes: 512 }, 0, false],
+])("a container with a fragment stays on a drive that %s", async (_name, sizes, readShare, isRestarted) => {
+  const io = await driveWith();
+  const [free, open, read] = [await sweptWith(io, 3), io.open.bind(io), io.read.bind(io)];
+  await free(0, true);
+  io.open = async (path, options) => Object.assign(await open(path, options), isRestarted || path.endsWith(".cfs") ? sizes : {});
+  if (readShare !== null)
+    io.read = async (file, target, at) => (file.path.endsWith(".cfs") ? readShare * target.fill(0).length : read(file, target, at));
+  expect(await free(1, isRestarted)).toEqual([1]);
+});
+
+test.each([true, false])("an emptied container is read only where an earlier start has freed it (restart: %s)", async (isRestarted) => {
+  const io = await driveWith();
+  const [free, read] = [await sweptWith(io, 2), vi.spyOn(io, "read")];
+  expect([await free(0), await free(1, isRestarted)]).toEqual([[1], []]);
+  expect(read.mock.calls.flatMap(([{ path }, { length }]) => (path.endsWith(".cfs") ? length : []))).toEqual(isRestarted ? [8192] : []);
+});

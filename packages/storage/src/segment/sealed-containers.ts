@@ -2,7 +2,8 @@
  * What a drive does with containers in which nothing is stored any more: it tells a sweep what they
  * hold, cuts them, and removes the empty ones (docs/internals/segments.md#orphans).
  *
- * Invariant: no second sweep will come, so each change here is durable before it counts.
+ * Invariants: no second sweep will come, so each change here is durable before it counts. Neither a
+ * count of blocks nor a read alone proves that a container is empty.
  */
 import { blockBytes } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
@@ -11,7 +12,7 @@ import type { ContainerFiles } from "./container-files.ts";
 import { listContainers } from "./container-numbers.ts";
 import { claimedSegment } from "./fragment-format.ts";
 import { GroupSync } from "./group-sync.ts";
-import { gapsOf } from "./used-ranges.ts";
+import { gapsOf, joinBounds } from "./used-ranges.ts";
 import type { Bounds } from "./used-ranges.ts";
 
 /** One lookup costs as much as so many names in a listing. */
@@ -19,11 +20,15 @@ const namesPerLookup = 64;
 /** The file system's own block for a file with many holes. Each fragment is larger. */
 const slackBytes = blockBytes;
 const pieceBytes = 512 << 10;
+/** Punches are remembered for so many containers, and with so many bounds for each. */
+const [punchedMax, boundsMax] = [256, 256];
 const zeros = Buffer.alloc(pieceBytes);
 
 export class SealedContainers {
   readonly #io: Io;
   readonly #files: ContainerFiles;
+  /** Since this start. The container with the latest punch comes last. */
+  readonly #punched = new Map<number, Bounds>();
   /** Apart from the syncs of writes, so that no user waits for it. */
   readonly #punches: GroupSync = new GroupSync(async (container) => void (await this.#syncOrRemove(container).catch(nullIfMissing)));
 
@@ -63,17 +68,15 @@ export class SealedContainers {
     return await this.#files.use(container, inspect).catch(nullIfMissing);
   }
 
-  /** The parts of a range that are not all zeros. Each is borrowed until the next one. */
+  /** The parts of a range that are short, or not all zeros. Each is borrowed until the next one. */
   async *#filledPieces(file: IoFile, begin: number, end: number): AsyncGenerator<Buffer, void, void> {
     const memory = await this.#io.pool.takeOrWait(pieceBytes);
     try {
       for (let at = begin; at < end; at += pieceBytes) {
-        const count = await this.#io.read(
-          file,
-          memory.subarray(0, Math.min(pieceBytes, Math.ceil((end - at) / blockBytes) * blockBytes)),
-          at,
-        );
-        if (zeros.compare(memory, 0, count, 0, count) !== 0) yield Buffer.from(memory.buffer, memory.byteOffset, count);
+        const lengthBytes = Math.min(pieceBytes, end - at);
+        const count = await this.#io.read(file, memory.subarray(0, Math.ceil(lengthBytes / blockBytes) * blockBytes), at);
+        if (count < lengthBytes || zeros.compare(memory, 0, count, 0, count) !== 0)
+          yield Buffer.from(memory.buffer, memory.byteOffset, count);
       }
     } finally {
       this.#io.pool.give(memory);
@@ -86,17 +89,33 @@ export class SealedContainers {
     return this.#punches.sync();
   }
 
+  /** A large delete then removes its containers without a read. */
+  notePunch(container: number, offsetBytes: number, sizeBytes: number): void {
+    const bounds = joinBounds([...(this.#punched.get(container) ?? []), offsetBytes, offsetBytes + sizeBytes]);
+    this.#punched.delete(container);
+    this.#punched.set(container, bounds.slice(0, boundsMax));
+    if (this.#punched.size > punchedMax) this.#punched.delete(this.#punched.keys().next().value as number);
+  }
+
   async #syncOrRemove(container: number): Promise<void> {
     const isEmpty = await this.#files.use(container, async (file) => {
       await this.#io.syncData(file);
-      const { sizeBytes = 0, allocatedBytes = Infinity } = (await sizesOf(this.#io, this.#files.pathOf(container))) ?? {};
-      if (allocatedBytes > slackBytes) return false;
-      // Some file systems report no blocks for any file.
-      if (allocatedBytes === 0 && (file.allocatedBytes ?? 0) > 0) return true;
-      for await (const piece of this.#filledPieces(file, 0, sizeBytes)) if (piece.length > 0) return false;
-      return true;
+      return this.#isEmpty(container, file);
     });
     if (isEmpty) await this.#files.remove(container);
+  }
+
+  async #isEmpty(container: number, file: IoFile): Promise<boolean> {
+    const { sizeBytes = 0, allocatedBytes = Infinity } = (await sizesOf(this.#io, this.#files.pathOf(container))) ?? {};
+    // It had fragments, so this size is wrong.
+    if (sizeBytes === 0) return false;
+    const rest = gapsOf(this.#punched.get(container) ?? [], sizeBytes);
+    if (rest.length === 0) return true;
+    if (allocatedBytes > slackBytes) return false;
+    // Some file systems report no blocks for any file. Each sealed drive has this one.
+    if (((await sizesOf(this.#io, `${this.#files.directory}/term`))?.allocatedBytes ?? 0) === 0) return false;
+    for (const { begin, end } of rest) for await (const _piece of this.#filledPieces(file, begin, end)) return false;
+    return true;
   }
 
   async trim(container: number, usedBytes: number): Promise<void> {
