@@ -216,7 +216,8 @@ function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): Spa
       // Long enough for a burst of deletes to end.
       intervalMs: 3_000,
       step: async () => (!shards.team.isCoordinator || (await sweeper.sweep()) ? "done" : undefined),
-      progress: () => sweeper.progress,
+      progress: () => ({ doneBytes: sweeper.bytesGivenBack, remainingBytes: 0 }),
+      items: () => sweeper.items,
       close: async () => sweeper.close(),
     }),
     reclaimer: add("reclaimer", {

@@ -182,3 +182,11 @@ test("a read that loses the old place of a fragment to the sweep gets its bytes,
   expect(segments.counts.degradedReads).toBeGreaterThan(0);
   expect([blamed.mock.calls, repairer.repaired]).toEqual([[], 1]);
 });
+
+test("a sweep shows its containers while it runs, and counts only the bytes that it frees", async () => {
+  await using bed = await bedWithSegments(1);
+  const [sweeper, seen] = [sweeperOf(bed), [] as unknown[]];
+  sweeper.places.confirm = async () => void seen.push(sweeper.items);
+  await sweeper.sweep();
+  expect([seen[0], sweeper.items, sweeper.bytesGivenBack]).toMatchObject([{ doneCount: 0, totalCount: 6 }, null, 0]);
+});

@@ -13,13 +13,15 @@
  * Invariants: from the confirmation on, what records use in sealed containers only gets less. So a
  * result stays true, however late it is used. A missing key frees nothing that has a record.
  */
+import type { ItemProgress } from "@cfs/api";
 import { assert, CfsError, inParallel, slicesOf } from "@cfs/core";
-import type { Clock, Progress, SegmentId } from "@cfs/core";
+import type { Clock, SegmentId } from "@cfs/core";
 import { rulesWithDerivedKeys } from "@cfs/namespace";
-import { containerBytes, gapsOf, joinBounds } from "@cfs/storage";
+import { gapsOf, joinBounds } from "@cfs/storage";
 import type { Bounds, FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storage";
 import { smallClusterNodesMax } from "../../io/placement/drive-table.ts";
 import type { CallsOf, Team } from "../../shards/team.ts";
+import { ItemPace } from "../check/item-pace.ts";
 import { rangeHeapBytes, UsedPlaces } from "./used-places.ts";
 import type { SweepWindow, UsedPlacesCalls, UsedPlacesParts, UsedRanges } from "./used-places.ts";
 
@@ -29,7 +31,7 @@ export interface SweeperParts extends UsedPlacesParts {
   readonly isNodeAway?: () => boolean;
   /** Has its worker call `sweep`. */
   readonly wake: () => void;
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Pick<Clock, "after" | "monotonicMs">;
 }
 
 /** One sweep, under one roster. */
@@ -67,6 +69,7 @@ const usualRangeCount = 128;
 export class Sweeper {
   readonly places: UsedPlaces;
   readonly #parts: SweeperParts;
+  readonly #pace: ItemPace;
   #cancelWake: (() => void) | null = null;
   /** The roster of the last sweep that has ended. */
   #sweptUnder: Team | null = null;
@@ -83,13 +86,15 @@ export class Sweeper {
 
   constructor(parts: SweeperParts) {
     this.#parts = parts;
+    this.#pace = new ItemPace(parts.clock);
     this.places = new UsedPlaces(parts);
   }
 
-  /** Each container counts as full. */
-  get progress(): Pick<Progress, "doneBytes" | "remainingBytes"> {
+  /** Null between sweeps. Numbers that are not listed yet count as containers. */
+  get items(): ItemProgress | null {
     const leftCount = this.#shares.reduce((sum, { numbers, begin, end }) => sum + numbers.length + end - begin, 0);
-    return { doneBytes: this.#sweptCount * containerBytes, remainingBytes: Math.min(Number.MAX_SAFE_INTEGER, leftCount * containerBytes) };
+    const doneCount = this.#sweptCount;
+    return this.#shares.length === 0 ? null : this.#pace.of({ phase: "containers", doneCount, totalCount: doneCount + leftCount });
   }
 
   /** The record of a segment went. */
@@ -143,7 +148,7 @@ export class Sweeper {
       await drive.markSwept({ below: 1, lineage }, by);
       return { drive, numbers: [], begin: 1, end };
     });
-    this.#shares = sealed.filter(hasWork);
+    [this.#shares, this.#sweptCount] = [sealed.filter(hasWork), 0];
     if (this.#shares.length === 0) return true;
     if ((await callsOf.everywhere((calls) => calls.areSegmentsListed())).includes(false)) return false;
     // Without a new roster there are hardly any orphans, so slow writes get their time.
@@ -227,7 +232,6 @@ export class Sweeper {
     this.#failedWalkCount = 0;
     await this.#onEach(run, steps, async ({ drive, numbers, from }) => {
       for (const number of numbers) await this.#freeRest(run, drive, number, boundsIn(used, drive.index, number));
-      this.#sweptCount += numbers.length;
       this.#walkedFrom.set(drive.index, from);
     });
     return true;
