@@ -16,6 +16,7 @@ import {
   keepSettingsCodec,
   keepSettingsKey,
   KvState,
+  leftPlaceRange,
   nextPassStep,
   rulesVersionMax,
   trustKey,
@@ -205,6 +206,8 @@ function lacks(what: string): never {
 
 function withoutFragments(record: KvWrite): KvWrite {
   const { key, value } = record;
+  // The new drives give these places out again.
+  if (key.startsWith(leftPlaceRange.begin)) return { key, value: null };
   if (value !== null && key === usageKey) return { key, value: encodeUsage({ ...decodeUsage(value), fragmentBytes: 0 }) };
   if (value !== null && key === keepSettingsKey) {
     const settings = keepSettingsCodec.decode(value);

@@ -2,7 +2,7 @@
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { KvState, listDirectory, MemoryKv } from "@cfs/namespace";
+import { KvState, leftPlaceRange, listDirectory, MemoryKv } from "@cfs/namespace";
 import type { KvReader, TrustChange } from "@cfs/namespace";
 import { stateSpace } from "@cfs/replication";
 import { expect, test } from "vitest";
@@ -12,6 +12,7 @@ import { Uploader } from "../data/uploader.ts";
 import { newProgress } from "../job.ts";
 import { encodeSettings } from "../settings.ts";
 import { memoryTier } from "../testing/memory-tier.ts";
+import { SteppedTier } from "../testing/stepped-tier.ts";
 import type { TierContext } from "../tier-context.ts";
 import { nextSet } from "./set-keeper.ts";
 import { SetLoader } from "./set-loader.ts";
@@ -141,4 +142,12 @@ test("a set has the tenants, principals, rates, quotas and other settings of dir
   await change({ kind: "dropTenant", id });
   await change({ kind: "setRate", entry: { key: "background", name: "", ...limits, bytesPerSec: 0, weight: 0 } });
   expect((await restored(await ship(tier, set))).trust().tenants.size).toBe(0);
+});
+
+test("a restore has no places to free, because its drives are others", async () => {
+  await using site = await SteppedTier.start();
+  site.state.references.leave(site.segmentOf(await site.file()), [{ drive: 7, container: 1, offsetBytes: 0 }]);
+  await site.file();
+  await site.sets.sync();
+  expect(await (await site.load())[0].scan({ ...leftPlaceRange, limit: 1 })).toEqual([]);
 });
