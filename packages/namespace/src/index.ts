@@ -242,7 +242,7 @@ export { deadSumKey, isThin } from "./content/segment-queues.ts";
 export { candidateKey, deadRange, leftPlaceKey, leftPlaceRange, parseLeftPlaceKey, thinRange } from "./format/keys.ts";
 export type { RegionId } from "./references/homes.ts";
 export type { ReclaimStep } from "./references/reference-format.ts";
-export { endedReferencePass, nextReferenceStep, referenceRecordsOf } from "./references/reference-pass.ts";
+export { nextReferenceStep } from "./references/reference-pass.ts";
 export { refersBack } from "./references/reference-state.ts";
 export { visitExtents } from "./content/file-ranges.ts";
 export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";

@@ -119,6 +119,8 @@ export class ReferenceState {
     let counts: Map<SegmentId, number> | null = null;
     for (const [segment, delta] of deltas) {
       if (delta === 0) continue;
+      // The pass may be past this region, and all other users may go before it comes to them.
+      if (this.pass !== "ended" && this.#homes.get(segment) === null) this.setHomes(segment, []);
       const reference = { segment, ...region };
       const old = this.extentCount(reference);
       if (old > 0 && old + delta > 0) this.setExtentCount(reference, old + delta);
