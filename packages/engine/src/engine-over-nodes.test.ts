@@ -2,6 +2,7 @@
  * A real engine whose segments lie on the drives of three nodes: any of them can be lost, and what
  * a lost one had is stored on the others.
  */
+import { leftPlaceRange } from "@cfs/namespace";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { MemoryTransport } from "@cfs/rpc";
 import { expect, test, vi } from "vitest";
@@ -104,8 +105,9 @@ test("the space of a deleted segment comes back when the node that was away does
   const [own] = (await bed.segments()).flatMap((segment) => segment.places.filter(({ drive }) => drive === 0));
   if (own === undefined) expect.unreachable("each node has fragments");
   await vi.waitFor(async () => expect(await isFreed(bed, own)).toBe(true), soon);
-  transport.heal(away.address);
+  // The record does not wait for the node. Its places there are queued.
   await vi.waitFor(async () => expect(await bed.segments()).toEqual([]), soon);
-  expect(places).toHaveLength(2);
-  for (const place of places) expect(await isFreed(bed, place)).toBe(true);
+  expect(await bed.engine.shards.first.state.references.scanLeft({ ...leftPlaceRange, limit: 9 })).toHaveLength(2);
+  transport.heal(away.address);
+  await vi.waitFor(async () => expect(await Promise.all(places.map((place) => isFreed(bed, place)))).toEqual([true, true]), soon);
 });

@@ -190,6 +190,7 @@ export class SegmentWork implements WorkView {
       store,
       proof: (this.proof = new SegmentProof({ shards, store, walk, clock, logger })),
       onDropped: (id) => this.sweeper.dropped(id),
+      onFailure: (error) => workers().reclaimer.noteFailure(error),
       isRemoved: (drive) => parts.table.records[drive]?.state === "removed",
     });
 

@@ -26,6 +26,9 @@ export class FreeingBed {
   readonly freed: Set<SegmentId> = new Set();
   /** The drive of each left place that was freed. */
   readonly freedPlaces: number[] = [];
+  /** Their frees fail. */
+  readonly failing: Set<SegmentId> = new Set();
+  readonly failures: CfsError[] = [];
   readonly away: Set<number> = new Set();
   readonly removed: Set<number> = new Set();
   isHeld: (segment: Segment) => boolean = () => false;
@@ -68,6 +71,7 @@ export class FreeingBed {
       budget: smallBudget,
       heirOf: () => null,
       onDropped: () => undefined,
+      onFailure: (error) => void this.failures.push(error),
       isHeld: (segment) => this.isHeld(segment),
       isRemoved: (drive) => this.removed.has(drive),
     });
@@ -81,6 +85,7 @@ export class FreeingBed {
       tableBytes: () => Promise.reject(new CfsError("IO", "these drives have no tables")),
       freeJoined: async (fragments) => void this.freedPlaces.push(...fragments.map(({ place }) => place.drive)),
       freeAll: async (...segments) => {
+        if (segments.some(({ id }) => this.failing.has(id))) throw new CfsError("IO", "a container is damaged");
         this.firstFreeReadCount ??= this.readCount;
         for (const { id } of segments) this.freed.add(id);
       },
@@ -109,8 +114,8 @@ export class FreeingBed {
     return ino;
   }
 
-  clone(source: InodeNumber): InodeNumber {
-    const [target, lengthBytes] = [this.file(0), this.state.inode(source)?.sizeBytes ?? 0];
+  clone(source: InodeNumber, target: InodeNumber = this.file(0)): InodeNumber {
+    const lengthBytes = this.state.inode(source)?.sizeBytes ?? 0;
     this.must({ type: "copyRange", source, sourceOffsetBytes: 0, target, targetOffsetBytes: 0, lengthBytes, ...change });
     return target;
   }

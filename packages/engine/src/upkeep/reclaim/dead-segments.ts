@@ -5,7 +5,8 @@
  * time, and the proof has found no user. The record goes after them. Freeing twice is harmless, so
  * a crash in between only repeats it.
  */
-import type { Clock, SegmentId } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
+import type { Clock, ErrorCode, Logger, SegmentId } from "@cfs/core";
 import { candidateKey, deadRange, deadSumKey, listCandidates, segmentOfKey } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -23,6 +24,9 @@ export interface DeadSegmentsParts {
   readonly isHeld?: (segment: Segment) => boolean;
   /** Hears that the record of a segment went. */
   readonly onDropped: (id: SegmentId) => void;
+  /** Some segments of a page stay for this reason. */
+  readonly onFailure: (error: CfsError) => void;
+  readonly logger: Logger;
 }
 
 /** Longer than any read that may still use the places. */
@@ -30,6 +34,15 @@ const graceMs = 3_000;
 /** A proof reads about one region for each chunk. */
 const chunksPerPage = 2_048;
 const halfFreedMax = 4_096;
+/** One container or one record can be the cause of these. */
+const localFaults: ReadonlySet<ErrorCode> = new Set(["IO", "CORRUPT", "NO_SPACE", "NOT_PERMITTED", "ACCESS_DENIED"]);
+const retryMs = 60_000;
+const singlesInParallel = 8;
+
+function localFault(reason: unknown): CfsError {
+  if (reason instanceof CfsError && localFaults.has(reason.code)) return reason;
+  throw reason;
+}
 
 export class DeadSegments {
   readonly #parts: DeadSegmentsParts;
@@ -110,6 +123,26 @@ export class DeadSegments {
     }
   }
 
+  /** After a fault each segment gets its own attempt. Otherwise one would hold up all deletes. */
+  async #despiteFaults<Result>(
+    page: readonly Segment[],
+    work: (part: readonly Segment[]) => Promise<readonly Result[]>,
+  ): Promise<readonly Result[]> {
+    const whole = await work(page).catch(localFault);
+    if (!(whole instanceof CfsError)) return whole;
+    const { clock, logger, onFailure } = this.#parts;
+    const results: Result[] = [];
+    await inParallel(page, singlesInParallel, async (segment) => {
+      const own = await work([segment]).catch(localFault);
+      if (own instanceof CfsError) this.queue.delete(segment.id);
+      else results.push(...own);
+    });
+    this.queue.cursor.comeBackAt(clock.monotonicMs() + retryMs);
+    logger.warn("some deleted data was not freed; the server tries again", { shard: this.#shard.id, reason: whole.message });
+    onFailure(whole);
+    return results;
+  }
+
   #forget(id: SegmentId): void {
     this.queue.delete(id);
     this.#halfFreed.delete(id);
@@ -124,7 +157,7 @@ export class DeadSegments {
     const free = page.filter((segment) => isHeld?.(segment) !== true);
     // A proof stays true, and the table that gave it is gone with the first fragments.
     const { proven = [], open = [] } = Object.groupBy(free, ({ id }) => (this.#halfFreed.has(id) ? "proven" : "open"));
-    const unneeded = await proof.unneededAmong(this.#shard.state, open);
+    const unneeded = await this.#despiteFaults(open, (part) => proof.unneededAmong(this.#shard.state, part));
     return [...unneeded, ...proven.filter((segment) => !this.#waitsForNode(segment)).map(({ id }) => id)];
   }
 
@@ -135,10 +168,12 @@ export class DeadSegments {
     if (segments.length === 0) return [];
     // A replica that does not lead can be replaced during a proof, which then finds no user.
     shard.mustLead();
-    const { staying = [], going = [] } = Object.groupBy(segments, (segment) => (this.#waitsForNode(segment) ? "staying" : "going"));
+    const waiting = new Set(segments.filter((segment) => this.#waitsForNode(segment)));
     const drives = new Set(segments.flatMap(({ places }) => places.map(({ drive }) => drive)));
     const wasHere = new Set([...drives].filter((drive) => store.isHere(drive)));
-    await store.freeAll(...segments);
+    const freed = await this.#despiteFaults(segments, (part) => store.freeAll(...part).then(() => part));
+    if (freed.length === 0) return [];
+    const { staying = [], going = [] } = Object.groupBy(freed, (segment) => (waiting.has(segment) ? "staying" : "going"));
     for (const { id } of staying) if (this.#halfFreed.size < halfFreedMax) this.#halfFreed.add(id);
     if (shard.state.references.areKept) {
       const absentDrives = [...drives].filter((drive) => !wasHere.has(drive) || !store.isHere(drive));

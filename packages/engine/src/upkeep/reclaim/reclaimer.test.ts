@@ -1,6 +1,15 @@
 /** No wrong key frees live data, and no restart or absence loses space. */
 import type { SegmentId } from "@cfs/core";
-import { deadRange, kindRange, leftPlaceRange, nextPassStep, nextReferenceStep, rulesVersionMax, segmentKey } from "@cfs/namespace";
+import {
+  deadRange,
+  kindRange,
+  leftPlaceRange,
+  nextPassStep,
+  nextReferenceStep,
+  regionKey,
+  rulesVersionMax,
+  segmentKey,
+} from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { FreeingBed } from "../../testing/freeing-bed.ts";
 
@@ -160,4 +169,37 @@ test("the first pass finds all users, with a restart and a change in each step",
   }
   await bed.pass(10);
   expect([[...bed.freed], await keyCount(bed, kindRange("G")), await bed.problems()]).toEqual([[9], 0, []]);
+});
+
+test("data that is cloned behind the first pass, and deleted ahead of it, has known users", async () => {
+  const bed = new FreeingBed(10);
+  const [target, , source] = [bed.file(0), bed.file(1), bed.file(1)];
+  bed.must({ type: "raiseRules", version: rulesVersionMax });
+  while (!bed.state.derived.isComplete) bed.must(await nextPassStep(bed.state, 256));
+  bed.must(await nextReferenceStep(bed.state, 1));
+  bed.clone(source, target);
+  bed.remove(source);
+  bed.must(await nextReferenceStep(bed.state, 256));
+  expect([bed.state.references.areKnown(2), await bed.problems()]).toEqual([true, []]);
+});
+
+test.each([
+  ["container", 10],
+  ["container", rulesVersionMax],
+  ["region", rulesVersionMax],
+])("a damaged %s keeps only its own segment from being freed (rules %i)", async (what, rules) => {
+  const bed = new FreeingBed(rules);
+  const [first, second, later] = [bed.file(1), bed.file(3), bed.file(20)];
+  for (const ino of [first, second]) bed.remove(ino);
+  bed.restart();
+  if (what === "container") bed.failing.add(id);
+  else bed.kv.write([{ key: regionKey(first, 0), value: Uint8Array.of(99) }]);
+  await bed.pass(10);
+  bed.remove(later);
+  await bed.pass(30);
+  expect([bed.state.usage().segments, bed.failures[0]?.code]).toEqual([1, what === "container" ? "IO" : "CORRUPT"]);
+  bed.failing.clear();
+  bed.kv.write([{ key: regionKey(first, 0), value: null }]);
+  await bed.pass(70);
+  expect([bed.state.usage().segments, await bed.problems()]).toEqual([0, []]);
 });
