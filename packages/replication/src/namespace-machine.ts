@@ -39,6 +39,8 @@ import type { AppliedCommand, Skip, SnapshotReader, SnapshotWriter, StateMachine
 import { StateReader, StateWriter } from "./state-stream.ts";
 
 export interface NamespaceMachineParts {
+  /** For a rescue, whose store would keep the removal of each of their records in memory. */
+  readonly keepsFormerStates?: boolean;
   /** Shared by all shards of the node; stays its owner's. */
   readonly kv: SnapshotKv;
   readonly clock: Clock;
@@ -144,6 +146,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const now = { generation: isNewer ? staged.generation : head.generation, staged: null };
     if (staged !== null) kv.write([stateHeadWrite(group, now)]);
     const machine = new NamespaceMachine(parts, group, now);
+    if (parts.keepsFormerStates === true) return machine;
     // A head that does not fit the log may be wrong, and then the real state lies beside it.
     if ((staged !== null || now.generation !== 0) && machine.appliedIndex >= snapshotIndex) machine.#clearLater();
     return machine;

@@ -54,14 +54,15 @@ test("nonsense is unpacked in part, or is CORRUPT", async () => {
 });
 
 test.each([
-  ["removes the former state that a crash has left", 2, [false, true]],
-  ["removes nothing by a head that does not fit the log", 1, [true, true]],
-])("a start %s", async (_, generation, left) => {
+  ["removes the former state that a crash has left", 2, false, [false, true]],
+  ["removes nothing by a head that does not fit the log", 1, false, [true, true]],
+  ["for a rescue removes nothing", 2, true, [true, true]],
+])("a start %s", async (_, generation, keepsFormerStates, left) => {
   const kv = new MemoryKv();
   stateSpace(kv, 1, 1).write(records.slice(0, 1));
   stateSpace(kv, 1, 2).write([{ key: appliedKey, value: Uint8Array.of(5) }]);
   kv.write([stateHeadWrite(1, { generation, staged: null })]);
-  const machine = await NamespaceMachine.open({ kv, clock, logger: silentLogger, caches: {} }, 1, 5);
+  const machine = await NamespaceMachine.open({ kv, clock, logger: silentLogger, caches: {}, keepsFormerStates }, 1, 5);
   await machine.cleared;
   expect([(await streamOf(kv, 1)).length > 0, (await streamOf(kv, 2)).length > 0]).toEqual(left);
 });

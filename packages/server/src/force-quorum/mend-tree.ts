@@ -4,7 +4,9 @@
  * Invariant: no inode that counts a link is dropped. Only names go that lead nowhere.
  */
 import { rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
+import type { Dirent } from "@cfs/namespace";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
 import type { Finding } from "../remains/finding.ts";
@@ -33,6 +35,13 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
   const { shards, data, job, report } = parts;
   const [first, states] = [shards[0] as NewShard, shards.map(({ state }) => state)];
   const found = { fileCount: 0 };
+  // A lost shard can take millions of names along, so their changes must not pile up in memory.
+  const changed = new Set<NewShard>();
+  const setName = (parent: InodeNumber, name: Name, dirent: Dirent | null): void => {
+    const shard = shards[shardOf(parent, shards.length)] as NewShard;
+    shard.state.setDirent(parent, name, dirent);
+    changed.add(shard);
+  };
   const visitorOf = (tree: TreeRemains): TreeVisitor => ({
     enter: async (inode, path) => {
       job.signal.throwIfAborted();
@@ -50,12 +59,15 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       else if (tree.cut === live && inode.kind !== "directory") found.fileCount++;
       return true;
     },
-    leave: ({ ino }) => (shards[shardOf(ino, shards.length)] as NewShard).save(),
+    afterPage: async () => {
+      for (const shard of changed) await shard.save();
+      changed.clear();
+    },
     lost: (path, reason, name) => {
       report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
       parts.used.note(name.ino);
-      if (tree.cut === live) tree.stateOf(name.parent).setDirent(name.parent, name.name, null);
+      if (tree.cut === live) setName(name.parent, name.name, null);
     },
   });
   const snapshots = await listSnapshots(first.state);
@@ -72,7 +84,7 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
   const tree = new TreeRemains(states);
   await tree.walk(visitorOf(tree));
   await tree.walkNameless(visitorOf(tree), ({ ino, kind }) => {
-    first.state.setDirent(rootInode, nameOfLost(ino), { ino, kind });
+    setName(rootInode, nameOfLost(ino), { ino, kind });
     report({ kind: "nameless", path: `/${nameOfLost(ino)}`, reason: "its place in the tree is lost" });
     return `/${nameOfLost(ino)}`;
   });

@@ -53,7 +53,10 @@ export class NewShard {
 
   /** Replaces all records. Sessions stay out: mounts may remember what the state has lost. */
   async fill(source: ShardSource, { signal, progress }: Job): Promise<void> {
-    for await (const page of recordPages(this.space, null)) this.space.write(page.map(({ key }) => ({ key, value: null })));
+    for await (const page of recordPages(this.space, null)) {
+      this.space.write(page.map(({ key }) => ({ key, value: null })));
+      await this.#store.whenRoom?.();
+    }
     for (let begin = ""; ;) {
       signal.throwIfAborted();
       const writes = writesOf(await source.records({ shard: this.number, begin }));

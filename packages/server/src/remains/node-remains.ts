@@ -71,7 +71,7 @@ export class NodeRemains {
 
   async #replay(kv: OverlayKv, shard: number): Promise<void> {
     const log = this.logs.get(shard) ?? new GroupRemains();
-    const parts = { kv, clock: systemClock(), logger: silentLogger, caches: smallCaches };
+    const parts = { kv, clock: systemClock(), logger: silentLogger, caches: smallCaches, keepsFormerStates: true };
     const machine = await NamespaceMachine.open(parts, shard + 1, log.snapshot?.index ?? -1);
     const { index, term } = log.replay(machine);
     this.hasLoss ||= index < (log.snapshot?.index ?? 0);

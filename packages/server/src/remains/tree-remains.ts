@@ -31,6 +31,8 @@ export interface BrokenName {
 export interface TreeVisitor {
   /** False: the inode counts as one without this name. */
   enter(inode: Inode, path: string): Promise<boolean>;
+  /** After each page of names or of inodes. */
+  afterPage?(): Promise<void>;
   /** After all entries of a directory. */
   leave?(inode: Inode, path: string): Promise<void>;
   /** Without `name`, a damaged record is the cause. */
@@ -95,6 +97,7 @@ export class TreeRemains {
         const listed = await listDirectoryAt(this.stateOf(ino), this.cut, ino, cookie, pageSize);
         for (const entry of listed.entries) await this.walk(visitor, entry.ino, `${path}/${entry.name}`, { ...entry, parent: ino });
         [cookie, isEnd] = [listed.entries.at(-1)?.cookie ?? 0, listed.isEnd];
+        await visitor.afterPage?.();
       }
       await visitor.leave?.(inode, path);
     });
@@ -116,6 +119,7 @@ export class TreeRemains {
           do {
             page = await listInodeNumbers(state, page.at(-1) ?? 0, pageSize);
             for (const ino of page) if (!this.#isSeen(ino)) await visit(ino);
+            await visitor.afterPage?.();
           } while (page.length === pageSize);
         });
       }

@@ -13,7 +13,7 @@ import type { Command, FragmentPlace, KvEntry, NewSegment, Write } from "@cfs/na
 import { crc32c } from "@cfs/native";
 import { decodeOrigin, MirroredKv } from "@cfs/storage";
 import { decodeSegmentTable, SegmentRemains } from "@cfs/storage/remains";
-import type { FoundBytes, FragmentHeader, StoredSegment } from "@cfs/storage/remains";
+import type { FoundBytes, FragmentHeader, RemainingFile, StoredSegment } from "@cfs/storage/remains";
 import { beginPhase } from "@cfs/tier/recovery";
 import { Gaps } from "../remains/finding.ts";
 import { shownPath } from "../remains/tree-remains.ts";
@@ -90,18 +90,22 @@ class LoosePieces {
     }
   }
 
-  async searchDrives(isWanted: (shard: number) => boolean): Promise<void> {
+  async *#containers(): AsyncGenerator<{ readonly drive: number; readonly container: number; readonly file: RemainingFile }> {
     const { source, job } = this.#parts;
-    const files = source.drives.flatMap(({ containers }, drive) =>
-      [...containers].map(([container, file]) => ({ drive, container, file })),
-    );
-    beginPhase(
-      job,
-      "search",
-      files.reduce((sum, { file }) => sum + file.sizeBytes, 0),
-    );
-    for (const { drive, container, file } of files) {
-      job.signal.throwIfAborted();
+    for (const [drive, remains] of source.drives.entries()) {
+      for await (const found of remains.allContainers()) {
+        job.signal.throwIfAborted();
+        yield { drive, ...found };
+      }
+    }
+  }
+
+  async searchDrives(isWanted: (shard: number) => boolean): Promise<void> {
+    const { job } = this.#parts;
+    let totalBytes = 0;
+    for await (const { file } of this.#containers()) totalBytes += file.sizeBytes;
+    beginPhase(job, "search", totalBytes);
+    for await (const { drive, container, file } of this.#containers()) {
       for await (const { header, offsetBytes } of this.#segments.search(file)) {
         const { checksums: _checksums, tableHash, ...facts } = header;
         if (!isWanted(shardOfSegment(facts.segment as NewSegment["id"]))) continue;

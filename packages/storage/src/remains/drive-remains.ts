@@ -5,12 +5,14 @@
  * gives zeros, so each reader must verify a checksum.
  */
 import { open, readdir, stat } from "node:fs/promises";
+import { RecentMap } from "@cfs/core";
 import type { SectorCipher } from "@cfs/native";
 import { blockBytes } from "../device/io.ts";
 import type { DriveIdentity } from "../device/identity.ts";
 import type { DriveCipher } from "../encryption/drive-cipher.ts";
 import type { DriveKeys } from "../encryption/drive-keys.ts";
 import { unconvertedName } from "../encryption/unconverted-files.ts";
+import { containerName } from "../segment/container-files.ts";
 
 export interface RemainingFile {
   readonly sizeBytes: number;
@@ -18,16 +20,25 @@ export interface RemainingFile {
   read(offsetBytes: number, lengthBytes: number): Promise<Buffer>;
 }
 
+interface ContainerFolder {
+  readonly path: string;
+  readonly cipher: SectorCipher | undefined;
+}
+
+const containersCached = 1_024;
+
 export class DriveRemains {
   readonly path: string;
   /** Null if it is lost. Then the drive counts as plain. */
   readonly identity: DriveIdentity | null;
   /** By number. */
   readonly journal: Map<number, RemainingFile> = new Map();
-  readonly containers: Map<number, RemainingFile> = new Map();
   readonly states: { readonly directory: string; readonly key: Buffer | undefined }[] = [];
   /** The first error of the drive. */
   failure: string | null = null;
+  /** The first that has a container counts. A drive has too many to keep them all in memory. */
+  readonly #folders: ContainerFolder[] = [];
+  readonly #containers = new RecentMap<number, Promise<RemainingFile | null>>(containersCached);
 
   private constructor(path: string, identity: DriveIdentity | null) {
     this.path = path;
@@ -49,6 +60,29 @@ export class DriveRemains {
     return [...this.journal.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
+  /** Null if the drive does not have it. */
+  container(number: number): Promise<RemainingFile | null> {
+    return this.#containers.get(number) ?? this.#containers.set(number, this.#findContainer(number));
+  }
+
+  async #findContainer(number: number): Promise<RemainingFile | null> {
+    for (const { path, cipher } of this.#folders) {
+      const file = await this.#file(`${path}/${containerName(number)}`, cipher, number);
+      if (file.sizeBytes > 0) return file;
+    }
+    return null;
+  }
+
+  async *allContainers(): AsyncGenerator<{ readonly container: number; readonly file: RemainingFile }, void, void> {
+    const numbers = new Set<number>();
+    for (const { path } of this.#folders)
+      for (const name of await this.#namesIn(path)) if (/^c\d+\.cfs$/.test(name)) numbers.add(Number(name.slice(1, -4)));
+    for (const container of numbers) {
+      const file = await this.container(container);
+      if (file !== null) yield { container, file };
+    }
+  }
+
   #failed(reason: unknown): null {
     const { code, message } = reason as NodeJS.ErrnoException;
     if (code !== "ENOENT") this.failure ??= message;
@@ -65,10 +99,7 @@ export class DriveRemains {
     const [journal, state] = [placeOf("journal"), placeOf("state")];
     for (const name of await this.#namesIn(journal))
       if (/^\d+\.log$/.test(name)) this.journal.set(Number(name.slice(0, -4)), await this.#file(`${journal}/${name}`, cipher?.journal, 0));
-    for (const name of await this.#namesIn(`${top}/segments`)) {
-      const number = Number(name.slice(1, -4));
-      if (/^c\d+\.cfs$/.test(name)) this.containers.set(number, await this.#file(`${top}/segments/${name}`, cipher?.containers, number));
-    }
+    this.#folders.unshift({ path: `${top}/segments`, cipher: cipher?.containers });
     for (const directory of [`${state}/kv`, `${state}/kv-before-start`])
       if ((await this.#namesIn(directory)).length > 0) this.states.push({ directory, key: cipher?.stateKey });
   }

@@ -1,5 +1,6 @@
 /** Reads what is left on drives, without a server and without a write to them. */
 export { DriveRemains } from "./drive-remains.ts";
+export type { RemainingFile } from "./drive-remains.ts";
 export { JournalRemains } from "./journal-remains.ts";
 export { SegmentRemains } from "./segment-remains.ts";
 export type { FoundBytes, StoredSegment } from "./segment-remains.ts";

@@ -73,7 +73,9 @@ export class SegmentRemains {
   async #find({ id, generation, k, m, fragmentBytes, places }: StoredSegment, index: number): Promise<Fragment | null> {
     const place = places[index];
     if (place === undefined) return null;
-    for (const file of this.#drivesAt(place.drive).flatMap(({ containers }) => containers.get(place.container) ?? [])) {
+    for (const drive of this.#drivesAt(place.drive)) {
+      const file = await drive.container(place.container);
+      if (file === null) continue;
       const header = headerIn(await file.read(place.offsetBytes, blockBytes));
       if (!this.#isOwn(header) || header.segment !== id || header.generation !== generation || header.index !== index) continue;
       if (header.k === k && header.m === m && header.fragmentBytes === fragmentBytes)
