@@ -6,14 +6,15 @@
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { CallsOf, Ports } from "@cfs/engine";
-import { decodeDirent, decodeInode, listAllRecords, parseDirentKey } from "@cfs/namespace";
-import type { KvEntry } from "@cfs/namespace";
+import { decodeDirent, decodeInode, holdingsKey, listAllRecords, parseDirentKey } from "@cfs/namespace";
+import type { KvEntry, KvState } from "@cfs/namespace";
 import { addFacts } from "./file-facts.ts";
 import { pageRecords } from "./protocol.ts";
 import type { Changes, Facts, Names, Page, Source } from "./protocol.ts";
 
 interface ScanCalls {
   indexInodeCount(): number;
+  indexPlaceSums(): (readonly number[] | null)[];
   indexNamePage(shard: number, after: string | null): Promise<Page<Names>>;
   indexFactPage(shard: number, after: string | null): Promise<Page<Facts>>;
   indexFacts(inos: readonly InodeNumber[]): Promise<Facts>;
@@ -21,8 +22,14 @@ interface ScanCalls {
 
 /** Single reads of records in one turn of the event loop. */
 const stepReads = 128;
+const weekSec = 7 * 86_400;
 
 const lastOf = (entries: readonly KvEntry[]): string | null => (entries.length < pageRecords ? null : (entries.at(-1)?.key ?? null));
+
+/** The live bytes on the drives, in the bucket and in both. Null before they are counted. */
+function placeSumsOf({ derived }: KvState): readonly number[] | null {
+  return derived.isComplete ? derived.sum(holdingsKey) : null;
+}
 
 export class FileScan implements Source {
   readonly #engine: Ports<"shards" | "feed">;
@@ -36,6 +43,7 @@ export class FileScan implements Source {
     this.#clock = clock;
     this.#callsOf = engine.shards.team.offer<ScanCalls>({
       indexInodeCount: () => engine.shards.usage().inodes,
+      indexPlaceSums: () => engine.shards.list.map(({ state }) => placeSumsOf(state)),
       indexNamePage: (shard, after) => this.#ownNamePage(shard, after),
       indexFactPage: (shard, after) => this.#ownFactPage(shard, after),
       indexFacts: (inos) => this.#ownFacts(inos),
@@ -68,6 +76,16 @@ export class FileScan implements Source {
     const byNode = Map.groupBy(inos, (ino) => this.#callsOf.ofInode(ino));
     const all = await Promise.all([...byNode].map(([calls, own]) => calls.indexFacts(own)));
     return { numbers: all.flatMap(({ numbers }) => numbers), acls: all.flatMap(({ acls }) => acls) };
+  }
+
+  async placeStamp(): Promise<string | null> {
+    const { state } = this.#engine.shards.firstReplica;
+    if (state.tierSettings() === null && !state.dedupe.wasEverSet) return "";
+    // Nodes of older releases would never answer.
+    if (!state.derived.isComplete) return null;
+    const sums = (await this.#callsOf.everywhere((calls) => calls.indexPlaceSums())).flat();
+    // An eviction and a recall can cancel out in the sums, so each week has its own stamps.
+    return sums.includes(null) ? null : [Math.floor(this.#clock.wallTime().sec / weekSec), ...sums.map(String).sort()].join(" ");
   }
 
   async #ownNamePage(shard: number, after: string | null): Promise<Page<Names>> {

@@ -13,7 +13,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { FeedEvent, FeedPage } from "@cfs/namespace";
 
 /** An upgrade can replace the indexer's code under a server. So each change here raises this. */
-export const protocolVersion = 1;
+export const protocolVersion = 2;
 /** An indexer that finds its files damaged writes this before its last words. */
 export const damagedMark = "the index is damaged, and is built again: ";
 
@@ -79,6 +79,8 @@ export interface Source {
   changes(position: string, isUrgent: boolean): Promise<Changes>;
   /** Of `pageRecords` inodes at most. */
   facts(inos: readonly InodeNumber[]): Promise<Facts>;
+  /** Stays the same while `stored` and `tier` of packed files do. Null if that is unknown. */
+  placeStamp(): Promise<string | null>;
 }
 
 export const pageRecords = 1_024;

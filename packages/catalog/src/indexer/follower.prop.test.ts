@@ -141,6 +141,7 @@ test("the index equals the tree", async () => {
     const source: Source = {
       begin: () => thenChange(scan.begin()),
       namePage: (shard, after) => thenChange(scan.namePage(shard, after)),
+      placeStamp: () => scan.placeStamp(),
       factPage: (shard, after) => thenChange(scan.factPage(shard, after)),
       changes: (position, isUrgent) => thenChange(scan.changes(position, isUrgent)),
       facts: (inos) => thenChange(scan.facts(inos)),

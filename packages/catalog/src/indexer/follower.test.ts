@@ -39,6 +39,42 @@ test("sizes count a file once, and the tier follows without an event", async () 
   expect(await tiers()).toEqual([["s3"], ["s3"]]);
 });
 
+test("a large index reads its files again only when data has moved, also after a restart", async () => {
+  const source = madeUpSource(
+    Array.from({ length: 4_200 }, (_, at) => `f${at}`),
+    mebibyte,
+  );
+  const facts = vi.spyOn(source, "facts");
+  using index = await IndexBed.start(source);
+  const readInAnHour = async (): Promise<number> => {
+    facts.mockClear();
+    for (let count = 0; count < 4; count++) {
+      index.skippedMs += 900_000;
+      await index.follower.round(true);
+    }
+    return facts.mock.calls.flat(2).length;
+  };
+  expect(await readInAnHour()).toBe(4_201);
+  await index.restart();
+  expect(await readInAnHour()).toBe(0);
+  const stamp = vi.spyOn(source, "placeStamp").mockResolvedValue("evicted");
+  expect(await readInAnHour()).toBe(4_201);
+  stamp.mockResolvedValue(null);
+  expect(await readInAnHour()).toBe(2 * 4_201);
+});
+
+test("the stamp of places follows the segments only where a setting moves data", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const scan = new FileScan(bed.engine, systemClock());
+  const ino = await bed.create();
+  expect(await scan.placeStamp()).toBe("");
+  await bed.engine.reduction.set(rootInode, "/", { dedupe: false });
+  await expect.poll(() => scan.placeStamp()).not.toBeNull();
+  const before = await scan.placeStamp();
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 100_000 });
+  expect(await scan.placeStamp()).not.toBe(before);
+});
+
 test("a draft and what is below it are files only when it is finished", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const name = draftName("s3", "1");

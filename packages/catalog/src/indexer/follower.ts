@@ -41,6 +41,8 @@ class Round {
   readonly #names = new Map<string, readonly [parent: number, name: Name, ino: number]>();
   eventCount = 0;
   hasDirectories = false;
+  /** It ends a pass over all files that took several rounds. A shorter one is simply repeated. */
+  endsRevisit = false;
 
   add({ kind, ino, type, directory, name, fromDirectory, fromName, isExchange, replacedIno }: FeedEvent): void {
     this.eventCount++;
@@ -82,6 +84,8 @@ export class Follower {
   readonly #parts: FollowerParts;
   readonly #tables: Tables;
   readonly #revisits = { unpacked: { after: 0, dueMs: 0 }, all: { after: 0, dueMs: 0 } };
+  /** At the beginning of the present pass over all files. Null if that pass proves nothing. */
+  #placeStamp: string | null = null;
   #report: Report = firstReport;
   #mark: Mark | null = null;
   #builtMs = 1;
@@ -155,8 +159,12 @@ export class Follower {
       mark = { position: next, completeUntilMs: completeUntilMs || mark.completeUntilMs };
     }
     if (hasCaughtUp) await this.#addRevisits(round);
-    await this.#apply(round, mark);
+    await this.#apply(round, mark).catch((reason: unknown) => {
+      this.#placeStamp = null;
+      throw reason;
+    });
     this.#mark = mark;
+    if (round.endsRevisit && this.#placeStamp === (await source.placeStamp())) await this.#tables.setRevisitedStamp(this.#placeStamp);
     const { completeUntilMs } = mark;
     // What a build has read is right only with all events up to its end.
     if (completeUntilMs >= this.#builtMs || this.#report.state === "ready") this.#tell({ ...firstReport, state: "ready", completeUntilMs });
@@ -179,11 +187,27 @@ export class Follower {
     for (const which of ["unpacked", "all"] as const) {
       const revisit = this.#revisits[which];
       if (nowMs < revisit.dueMs) continue;
+      if (which === "all" && revisit.after === 0 && !(await this.#beginRevisit())) {
+        revisit.dueMs = nowMs + revisitRestMs.all;
+        continue;
+      }
       const inos = await this.#tables.withData(which, revisit.after, revisitsMax);
       for (const ino of inos) round.inos.add(ino);
+      round.endsRevisit = which === "all" && revisit.after > 0 && inos.length < revisitsMax;
       revisit.after = inos.length < revisitsMax ? 0 : (inos.at(-1) ?? 0);
       revisit.dueMs = nowMs + (revisit.after === 0 ? revisitRestMs[which] : restMs);
     }
+  }
+
+  /** False if no data has moved since the last pass began. */
+  async #beginRevisit(): Promise<boolean> {
+    this.#placeStamp = await this.#parts.source.placeStamp();
+    const revisited = await this.#tables.revisitedStamp();
+    if (revisited === null) return true;
+    if (revisited === this.#placeStamp) return false;
+    // The stamp can return to its old value during this pass.
+    await this.#tables.setRevisitedStamp(null);
+    return true;
   }
 
   async #build(): Promise<Mark> {

@@ -189,6 +189,22 @@ export class Tables {
     });
   }
 
+  /** The stamp at the beginning of the last whole pass over all files with data. */
+  revisitedStamp(): Promise<string | null> {
+    return this.#database.with({}, async (connection) => {
+      await connection.run("CREATE TABLE IF NOT EXISTS own.revisited AS SELECT NULL::VARCHAR AS stamp");
+      const stamp = (await connection.runAndReadAll("FROM own.revisited")).getRows()[0]?.[0];
+      return typeof stamp === "string" ? stamp : null;
+    });
+  }
+
+  async setRevisitedStamp(stamp: string | null): Promise<void> {
+    const value = stamp === null ? "NULL" : quoted(stamp);
+    await this.#database.with({}, (connection) =>
+      connection.run(`CREATE OR REPLACE TABLE own.revisited AS SELECT ${value}::VARCHAR AS stamp`),
+    );
+  }
+
   /** Files whose `stored` and `tier` can change without an event, by rising number. */
   withData(which: "unpacked" | "all", after: number, limit: number): Promise<InodeNumber[]> {
     const condition = which === "all" ? "allocated > 0 AND tier > 0" : "is_packed = 0";
