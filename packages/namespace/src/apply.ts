@@ -10,6 +10,7 @@
 import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command, CountCommand } from "./commands.ts";
+import { changeFigures } from "./figures/figure-state.ts";
 import { changeRests } from "./rests/rest-state.ts";
 import { changeSpreads } from "./spreads/spreads.ts";
 import { setScrub } from "./content/scrub-progress.ts";
@@ -151,6 +152,8 @@ function applyServiceChange(state: State, command: Extract<Command, { readonly t
   switch (command.type) {
     case "changeSpreads":
       return changeSpreads(state, command);
+    case "changeFigures":
+      return changeFigures(state, command);
     case "changeRests":
       return changeRests(state, command);
     case "changeTrust":

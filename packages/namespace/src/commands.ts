@@ -7,6 +7,7 @@
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ChangeFigures } from "./figures/figure-format.ts";
 import type { ChangeRests } from "./rests/rest-format.ts";
 import type { ChangeSpreads } from "./spreads/spreads.ts";
 import type { SetScrub } from "./content/scrub-progress.ts";
@@ -438,6 +439,7 @@ export type Command =
   | SetScrub
   | ChangeSpreads
   | ChangeRests
+  | ChangeFigures
   | ChangeScreening
   | CompareReplicas
   | DropContent

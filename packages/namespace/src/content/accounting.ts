@@ -73,6 +73,7 @@ export class Accounts {
 
   /** The region gets these bytes. An extent that is only cut or kept does not arrive. */
   arrive(source: ExtentSource | null): void {
+    if (source?.kind === "log") return this.#content.loggedParcels.note(runOf(source.entryIndex), this.#region);
     const segment = source?.kind === "chunk" ? this.#segment(source.segment) : null;
     if (segment !== null && !refersBack(segment)) this.#content.references.addHome(segment.id, this.#region);
   }
@@ -214,6 +215,7 @@ export class Accounts {
     for (const { segment, liveBefore } of this.#segments?.values() ?? []) {
       this.#add(usage, "segmentLiveBytes", segment.liveBytes - liveBefore);
       this.#list(segment, liveBefore);
+      if (segment.isShared && this.#content.versions.newest > 0) this.#content.figures.noteHeldChange();
     }
   }
 

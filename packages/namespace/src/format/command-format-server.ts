@@ -5,6 +5,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
+import { readChangeFigures, writeChangeFigures } from "../figures/figure-format.ts";
 import { readChangeRests, writeChangeRests } from "../rests/rest-format.ts";
 import { readChangeSpreads, writeChangeSpreads } from "../spreads/spreads.ts";
 import { readSetScrub, writeSetScrub } from "../content/scrub-progress.ts";
@@ -77,6 +78,7 @@ const typeNumbers = {
   borrowInodes: 73,
   changeSpreads: 110,
   changeRests: 111,
+  changeFigures: 125,
   changeScreening: 120,
   setScrub: 80,
   compareReplicas: 81,
@@ -243,6 +245,8 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeTier(writer, command);
     case "changeSpreads":
       return writeChangeSpreads(writer, command);
+    case "changeFigures":
+      return writeChangeFigures(writer, command);
     case "changeRests":
       return writeChangeRests(writer, command);
     case "changeKeep":
@@ -272,6 +276,8 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeTier(reader);
     case typeNumbers.changeSpreads:
       return readChangeSpreads(reader);
+    case typeNumbers.changeFigures:
+      return readChangeFigures(reader);
     case typeNumbers.changeRests:
       return readChangeRests(reader);
     case typeNumbers.changeKeep:

@@ -37,6 +37,7 @@
  *     e|0|segment8         dead segment                   e|1|eighths1|segment8  thin segment
  *     R|0|segment8         homes of a segment             R|1|drive4|container4|block4  left place
  *     R|2                  first pass for references      R|3            bytes of zombies
+ *     R|4|run8             parcels with data of a run     v|0, v|1|kind1  changes, result of a count
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
@@ -217,6 +218,10 @@ export const zombieBytesKey: KvKey = "R\x03";
 
 export function homesKey(id: SegmentId): KvKey {
   return `${homesRange.begin}${big8(id)}`;
+}
+
+export function loggedParcelsKey(run: number): KvKey {
+  return `R\x04${big8(run)}`;
 }
 
 export function leftPlaceKey({ drive, container, offsetBytes }: FragmentPlace): KvKey {

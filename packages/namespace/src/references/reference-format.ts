@@ -17,6 +17,7 @@ import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import type { RecordKind } from "../state/record-cache.ts";
 import { readHomes, writeHomes } from "./homes.ts";
 import type { Homes, RegionId } from "./homes.ts";
 
@@ -82,6 +83,10 @@ export function decodeOrNull<Value>({ decode }: Pick<RecordCodec<Value>, "decode
     if (!(reason instanceof CfsError)) throw reason;
     return null;
   }
+}
+
+export function lenientKind<Key, Value>(keyOf: (key: Key) => KvKey, codec: RecordCodec<Value>): RecordKind<Key, Value | null> {
+  return { keyOf, encode: (value) => codec.encode(value as Value), decode: (bytes) => decodeOrNull(codec, bytes) };
 }
 
 export function writeReclaim(writer: ByteWriter, { step }: Reclaim): void {

@@ -21,7 +21,7 @@ import type { FragmentPlace, Segment } from "../state/records.ts";
 import type { ContentState } from "../state/state.ts";
 import { addHome, hasHome, regionsOf } from "./homes.ts";
 import type { Homes, RegionId } from "./homes.ts";
-import { decodeOrNull, homesCodec, leftFragmentCodec, referencePassCodec, zombieBytesCodec } from "./reference-format.ts";
+import { homesCodec, leftFragmentCodec, lenientKind, referencePassCodec, zombieBytesCodec } from "./reference-format.ts";
 import type { LeftFragment, ReferencePass } from "./reference-format.ts";
 
 export interface ReferenceStateParts extends StoreParts {
@@ -49,10 +49,8 @@ export class ReferenceState {
   readonly #zombieBytes: RecordCache<KvKey, number | null>;
 
   constructor(parts: ReferenceStateParts, capacity: CacheCapacity) {
-    const cacheOf = <Key, Value>(keyOf: (key: Key) => KvKey, codec: RecordCodec<Value>, max: CacheCapacity = fewRecords) => {
-      const encode = (value: Value | null): Uint8Array => codec.encode(value as Value);
-      return new RecordCache(parts.kv, { keyOf, encode, decode: (bytes) => decodeOrNull(codec, bytes) }, max);
-    };
+    const cacheOf = <Key, Value>(keyOf: (key: Key) => KvKey, codec: RecordCodec<Value>, max: CacheCapacity = fewRecords) =>
+      new RecordCache(parts.kv, lenientKind(keyOf, codec), max);
     this.#parts = parts;
     this.#homes = cacheOf(keys.homesKey, homesCodec);
     this.#back = cacheOf(sameKey, backReferenceCodec, capacity);

@@ -44,11 +44,12 @@ export function setRegionVersion(versions: Versions, id: VersionId, region: Regi
 }
 
 /** To be called before the bytes of a region change. A snapshot holds no reserved space. */
-export function saveRegion(content: Regions, accounts: Accounts, ino: InodeNumber, index: number): void {
+export function saveRegion(content: ContentState, accounts: Accounts, ino: InodeNumber, index: number): void {
   const { versions } = content;
   if (!versions.mayShow(ino)) return;
   const key = regionKey(ino, index);
-  if (!versions.isUnsaved(key)) return;
+  // Its version may be alone with more bytes from now on.
+  if (!versions.isUnsaved(key)) return content.figures.noteHeldChange();
   const extents = (content.region(ino, index)?.extents ?? []).filter(({ source }) => source.kind !== "reserved");
   accounts.enter(ino, index);
   for (const { source, lengthBytes } of extents) accounts.keep(source, lengthBytes);

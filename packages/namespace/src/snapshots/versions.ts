@@ -6,6 +6,7 @@
  * else the live record. The list `Y` of a key names exactly its records `H`.
  */
 import type { InodeNumber, Name } from "@cfs/core";
+import type { FigureState } from "../figures/figure-state.ts";
 import { cutsKey, inodeKey, marksKey, scheduleKey, snapshotKey, versionKey } from "../format/keys.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
@@ -18,6 +19,7 @@ import type { Cuts, Schedule, Snapshot, Version, VersionId, VersionMark } from "
 
 export interface VersionsParts {
   readonly kv: Pick<OrderedKv, "get">;
+  readonly figures: Pick<FigureState, "noteHeldChange">;
   readonly liveInode: (ino: InodeNumber) => Inode | null;
 }
 
@@ -29,6 +31,7 @@ const fewRecords = 4;
 export class Versions {
   readonly caches: readonly Cache[];
   readonly #liveInode: VersionsParts["liveInode"];
+  readonly #figures: VersionsParts["figures"];
   readonly #cutRecords: RecordCache<KvKey, Cuts>;
   readonly #marks: RecordCache<KvKey, readonly VersionMark[]>;
   readonly #values: RecordCache<KvKey, Version>;
@@ -39,9 +42,10 @@ export class Versions {
   newest = 0;
 
   /** A version can be as large as an extended attribute, and a list as long as all snapshots. */
-  constructor({ kv, liveInode }: VersionsParts, capacity: CacheCapacity) {
+  constructor({ kv, figures, liveInode }: VersionsParts, capacity: CacheCapacity) {
     const keyOf = (key: KvKey): KvKey => key;
     this.#liveInode = liveInode;
+    this.#figures = figures;
     this.#cutRecords = new RecordCache(kv, { keyOf, ...format.cutsCodec }, fewRecords);
     this.#marks = new RecordCache(kv, { keyOf: marksKey, ...format.marksCodec }, capacity);
     this.#values = new RecordCache(kv, { keyOf, encode: format.encodeVersion, decode: format.decodeVersion }, capacity);
@@ -104,6 +108,7 @@ export class Versions {
     if (version !== null) marks.splice(marks.findLastIndex((mark) => mark.cut < cut) + 1, 0, { cut, hasLog });
     this.#marks.set(key, marks.length === 0 ? null : marks);
     this.#values.set(versionKey(cut, key), version);
+    if ("EFX".includes(key.charAt(0))) this.#figures.noteHeldChange();
   }
 
   /** Whether a kept cut may show the inode. The content of a large file outlives its inode. */

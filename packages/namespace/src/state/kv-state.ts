@@ -16,6 +16,7 @@ import type { ShardScrub } from "../content/scrub-progress.ts";
 import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { DerivedState } from "../derived/derived-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
+import { FigureState } from "../figures/figure-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { KeepState } from "../keep/keep-state.ts";
@@ -25,6 +26,7 @@ import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
 import { QuotaState } from "../quotas/quota-state.ts";
+import { LoggedParcels } from "../references/logged-parcels.ts";
 import { ReferenceState } from "../references/reference-state.ts";
 import { RestState } from "../rests/rest-state.ts";
 import { FrozenState } from "../screening/frozen-state.ts";
@@ -86,6 +88,8 @@ export class KvState implements State, ContentState {
   readonly feed: FeedState;
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
+  readonly figures: FigureState;
+  readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
@@ -102,13 +106,15 @@ export class KvState implements State, ContentState {
     const kv = (this.#kv = this.frozen.kv);
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
-    this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
+    this.figures = new FigureState({ kv, state: this });
+    this.versions = new Versions({ kv, figures: this.figures, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     const parts = { kv, windows: this.windows, state: this };
     this.keep = new KeepState(parts);
     this.trash = new TrashState(parts, max.others);
     this.tierTasks = new TierTasks(parts);
     this.feed = new FeedState(parts);
     this.rests = new RestState(parts);
+    this.loggedParcels = new LoggedParcels(parts);
     this.trees = new TreeState(parts, max.others);
     this.dedupe = new DedupeState(parts, max.others);
     this.derived = new DerivedState(parts);
@@ -123,6 +129,8 @@ export class KvState implements State, ContentState {
       this.keep,
       this.trash,
       this.rests,
+      this.figures,
+      this.loggedParcels,
       this.tierTasks,
     ];
     // Derived keys come first, because they read the segments that are still dirty.
@@ -398,6 +406,7 @@ export class KvState implements State, ContentState {
 
   setLogRun(run: number, use: LogRunUse | null): void {
     this.#records.logRuns.set(run, use);
+    if (use === null) this.loggedParcels.drop(run);
   }
 
   session(clientId: ClientId): Session | null {

@@ -7,6 +7,8 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Topology } from "../spreads/spreads.ts";
+import type { FigureState } from "../figures/figure-state.ts";
+import type { LoggedParcels } from "../references/logged-parcels.ts";
 import type { RestState } from "../rests/rest-state.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
@@ -100,6 +102,8 @@ export interface ContentState {
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly rests: RestState;
+  readonly figures: FigureState;
+  readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;

@@ -1,7 +1,8 @@
-/** Random commands of the healer and the mover. */
+/** Random commands of the healer, the mover and the workers that count. */
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import fc from "fast-check";
 import type { Command } from "../commands.ts";
+import { figureKinds } from "../figures/figure-format.ts";
 
 export function healingCommands(
   safe: fc.Arbitrary<number>,
@@ -12,6 +13,12 @@ export function healingCommands(
   const topologies = fc.record({ epoch: safe, drives: fc.array(fc.tuple(safe, sites)).map((drives) => new Map(drives)) });
   const verdict = { dueSec: safe, isReady: fc.boolean(), isRetried: fc.boolean(), waitingBytes: safe, dueBytes: safe, blockedBytes: safe };
   return [
+    fc.record({
+      type: fc.constant("changeFigures" as const),
+      kind: fc.constantFrom(...figureKinds),
+      basis: fc.array(safe),
+      amounts: fc.array(safe),
+    }),
     fc.record({ type: fc.constant("changeSpreads" as const), topology: fc.option(topologies, { nil: null }), segments: fc.array(ids) }),
     fc.record({
       type: fc.constant("changeRests" as const),

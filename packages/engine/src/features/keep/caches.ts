@@ -62,7 +62,8 @@ interface Found {
 
 const candidatesMax = 100_000;
 const restShare = 9;
-const calmMsMax = 300_000;
+/** Changes can cancel out in the usage, so calm ends. That costs 10 files a second at most. */
+const [calmMsMin, calmMsPerFile] = [300_000, 100];
 const overMsMax = 900_000;
 
 function oldest(files: CacheFile[]): CacheFile[] {
@@ -144,7 +145,8 @@ export class Caches {
     Object.assign(figures, { countedMs: wallMs(this.#parts.clock), bytes: found.bytes, fileCount: found.fileCount });
     progress.path = (await directories.placed(cache)).path;
     progress.overSinceMs = isOver ? (progress.overSinceMs ?? this.#nowMs) : null;
-    progress.calm = isCalm ? { stamp, untilMs: Math.min(found.nextExpiryMs, this.#nowMs + calmMsMax) } : null;
+    const calmMs = Math.max(calmMsMin, calmMsPerFile * found.fileCount);
+    progress.calm = isCalm ? { stamp, untilMs: Math.min(found.nextExpiryMs, this.#nowMs + calmMs) } : null;
   }
 
   /** A pass ends early when the server stops, or its setting has changed. */

@@ -1,7 +1,7 @@
 /**
  * Counts the file data that only snapshots hold, and gives up what none of them shows.
  *
- * One pass reads the versions of content in a shard, so its work grows with the changes. Passes
+ * One pass reads the versions of content in a shard, and only after these may have changed. Passes
  * take a twentieth of the time at most, unless somebody asks. The figures are bytes of files,
  * before compression and parity. Segments that clones share have a count of their own.
  */
@@ -15,6 +15,8 @@ import type { CallsOf } from "../../shards/team.ts";
 import { pagesOf } from "../../shards/walk/pages.ts";
 import type { Pages } from "../../shards/walk/pages.ts";
 import { Rest, Walk } from "../../shards/walk/walk.ts";
+import { basisOf, isCurrentIn, saveCount, savedCount } from "./held-count.ts";
+import type { Count } from "./held-count.ts";
 import { several, SharedChunks } from "./shared-chunks.ts";
 import { SnapshotTenants } from "./snapshot-tenants.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
@@ -38,13 +40,6 @@ export interface Held {
   readonly isCurrent: boolean;
 }
 
-interface Count {
-  appliedIndex: number;
-  totalBytes: number;
-  readonly ownBytes: Map<number, number>;
-  readonly bytesByTenant: Map<InodeNumber, number>;
-}
-
 /** What a version has that the next one lacks, and that both of its neighbours lack. */
 interface Measured extends VersionId {
   readonly lostBytes: number;
@@ -65,6 +60,8 @@ interface HeldCalls {
 const keysPerPage = 64;
 const chunksPerTurn = 512;
 const restTimes = 19;
+/** A shorter pass costs less than an entry in the log. */
+const savedKeysMin = 64;
 
 const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
 
@@ -133,7 +130,7 @@ export class HeldSpace {
     // The worker reports what keeps a pass from ending.
     const counting = (): Promise<unknown> => this.#pass().then(() => (isCounted = true), CfsError.from);
     if (waitMs > 0) await waitAtMost(this.#parts.clock, waitMs, counting());
-    const isCurrent = isCounted || this.#stale.length === 0;
+    const isCurrent = isCounted || this.#findStale().length === 0;
     const counts = [...this.#counts].filter(([{ state }]) => state.versions.newest > 0);
     return { ...sumOfHeld(counts.map(([, { totalBytes, ownBytes }]) => ({ totalBytes, ownBytes: [...ownBytes], isCurrent }))), isCurrent };
   }
@@ -143,23 +140,27 @@ export class HeldSpace {
     return [...this.#counts].reduce((sum, [{ state }, { totalBytes }]) => sum + (state.versions.newest > 0 ? totalBytes : 0), 0);
   }
 
-  get #stale(): Shard[] {
-    const isStale = (shard: Shard): boolean =>
-      shard.state.versions.newest > 0 && this.#counts.get(shard)?.appliedIndex !== shard.appliedIndex;
-    return this.#parts.shards.list.filter(isStale);
+  /** The shards that need a pass. It takes over the counts of earlier leaders first. */
+  #findStale(): Shard[] {
+    const shards = this.#parts.shards.list.filter(({ state }) => state.versions.newest > 0);
+    for (const shard of shards) {
+      const saved = this.#counts.has(shard) ? null : savedCount(shard);
+      if (saved !== null) this.#counts.set(shard, saved);
+    }
+    return shards.filter((shard) => !isCurrentIn(shard, this.#counts.get(shard)));
   }
 
   /** A step of the worker. */
   async passIfDue(): Promise<void> {
-    if (this.#rest.isOver && this.#stale.length > 0) await this.#pass();
+    if (this.#rest.isOver && this.#findStale().length > 0) await this.#pass();
   }
 
   #pass(): Promise<void> {
     return (this.#next ??= this.#turns.run(async () => {
       this.#next = null;
-      if (this.#stale.length === 0) return;
+      if (this.#findStale().length === 0) return;
       await this.walk.run({
-        pages: this.#rest.after(this.#countAll(this.#stale)),
+        pages: this.#rest.after(this.#countAll(this.#findStale())),
         step: async ({ shard, unshown }) => {
           for (const versions of slicesOf(unshown, changeItemsMax)) await changeSnapshotsIn(shard, { kind: "trim", versions });
         },
@@ -177,12 +178,14 @@ export class HeldSpace {
   async *#count(shard: Shard, trimmer: Trimmer, named: ReadonlyMap<number, Snapshot>): CountedPages {
     const { state } = shard;
     // A cut gets its name without an entry in this shard, and only then can it be trimmed.
-    const appliedIndex = state.versions.cuts.kept.every((cut) => named.has(cut)) ? shard.appliedIndex : -1;
-    const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map(), bytesByTenant: new Map() };
+    const basis = state.versions.cuts.kept.every((cut) => named.has(cut)) ? basisOf(shard) : [];
+    const count: Count = { basis, totalBytes: 0, ownBytes: new Map(), bytesByTenant: new Map() };
     const chunks = new SharedChunks();
+    let keyCount = 0;
     const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "E" : keyAfter(last), "G", keysPerPage);
     for await (const { items } of pagesOf(keysPerPage, list)) {
       shard.mustLead();
+      keyCount += items.length;
       const unshown: VersionId[] = [];
       for (const key of items) {
         const measured = measure(state, key);
@@ -200,7 +203,9 @@ export class HeldSpace {
     }
     if (state.trees.number > 0) yield* this.#countXattrs(shard, count, named);
     await this.#addShared(count, chunks, state);
-    if (!this.walk.isClosed && shard.isLed) this.#counts.set(shard, count);
+    if (this.walk.isClosed || !shard.isLed) return;
+    this.#counts.set(shard, count);
+    if (keyCount >= savedKeysMin) await saveCount(shard, count);
   }
 
   /** Old values of attributes are no file data, so only the quota of a tenant counts them. */

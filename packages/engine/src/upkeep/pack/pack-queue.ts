@@ -3,7 +3,7 @@
  * the shards take turns.
  *
  * Every place in a file that comes to point into the log is listed: written there, or shared by
- * copy_file_range, or found at start by a walk over all extents. The packer finds out which of them
+ * copy_file_range, or found by a new leader (left-writes.ts). The packer finds out which of them
  * still count.
  */
 import { Fifo } from "@cfs/core";

@@ -11,16 +11,16 @@
  */
 import { allEnded, CfsError, pause, slicesOf } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { allExtents, listLogRuns, regionBytes } from "@cfs/namespace";
+import { allExtents } from "@cfs/namespace";
 import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
-import { regionPages } from "../../shards/walk/pages.ts";
 import type { Worker } from "../../shards/workers/worker.ts";
 import { inFileOrder, writeJoined } from "../../io/write/joined-pieces.ts";
 import { segmentLoads, segmentRawBytesMax } from "../../io/write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../../io/write/segment-writer.ts";
+import { leftWrites } from "./left-writes.ts";
 import { PackPace } from "./pack-pace.ts";
 import type { PackLoad } from "./pack-pace.ts";
 import type { PackItem, PackQueue } from "./pack-queue.ts";
@@ -110,18 +110,10 @@ export class Packer {
   }
 
   async requeue(shard: Shard): Promise<void> {
-    const { state } = shard;
     if (this.#isClosed) return;
-    // Both counters must say that nothing is there, because either may be damaged.
-    const isCounted = state.usage().journalLiveBytes > 0;
-    if (!isCounted && (await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
-    for await (const { items } of regionPages(state, 1_000)) {
+    for await (const items of leftWrites(shard.state)) {
       shard.mustLead();
-      for (const { ino, index, region } of items) {
-        const beginBytes = index * regionBytes;
-        const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
-        this.#parts.queue.addPlaced(ino, placed);
-      }
+      for (const item of items) this.#parts.queue.add(item);
       if (this.#isClosed) return;
     }
   }
