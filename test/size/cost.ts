@@ -7,6 +7,7 @@ import type { SizeBed } from "./size-bed.ts";
 
 export interface Cost {
   readonly recordCount: number;
+  readonly byWorker: ReadonlyMap<string, number>;
   readonly cpuSec: number;
   /** Of the work alone. */
   readonly seconds: number;
@@ -27,13 +28,16 @@ export async function costOf(bed: SizeBed, work: () => Promise<unknown>): Promis
   const seconds = (performance.now() - beganMs) / 1000;
   await bed.settle();
   const recordCount = bed.tally.sum("read") - countBefore;
-  const shares = (await listWorkers()).flatMap(({ node, name, readCount }) => {
-    const count = readCount - (workersBefore.find((one) => one.node === node && one.name === name)?.readCount ?? 0);
-    return count > recordCount / 100 ? [`, ${name} ${formatCount(count)}`] : [];
-  });
+  const byWorker = new Map<string, number>();
+  for (const { node, name, readCount } of await listWorkers()) {
+    const before = workersBefore.find((one) => one.node === node && one.name === name)?.readCount ?? 0;
+    byWorker.set(name, (byWorker.get(name) ?? 0) + readCount - before);
+  }
+  const shares = [...byWorker].filter(([, count]) => count > recordCount / 100).map(([name, count]) => `, ${name} ${formatCount(count)}`);
   bed.options.progress.say(`read ${formatCount(recordCount)} records${shares.join("")}`);
   return {
     recordCount,
+    byWorker,
     seconds,
     cpuSec: bed.running.reduce((sum, { process }) => sum + process.cpuSec - (cpuBefore.get(process) ?? 0), 0),
     memory: memoryFigure(Math.max(...bed.running.map(({ process }) => process.lookAtPeakBytes()))),

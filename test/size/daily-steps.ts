@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import { CfsError, formatDuration } from "@cfs/core";
+import { rulesVersionMax } from "@cfs/namespace";
 import { costOf } from "./cost.ts";
 import type { Cost } from "./cost.ts";
 import { flat } from "./figures.ts";
@@ -18,11 +19,23 @@ function flatFigures({ recordCount, memory }: Cost, name = "read"): Figure[] {
 
 /** A bed of old rules is read whole now, to get its keys and its first sweep. */
 export async function firstStart(bed: SizeBed): Promise<Figure[]> {
-  const { recordCount, cpuSec, memory } = await costOf(bed, () => bed.start());
+  const isUpgrade = bed.layout.shape.rulesVersion < rulesVersionMax && !bed.options.serverFlags.includes("--hold-upgrade");
+  const { recordCount, cpuSec, memory } = await costOf(bed, async () => {
+    await bed.start();
+    if (isUpgrade)
+      await bed.until("raising the rules", async () => (await bed.call(adminService.upgradeShow, {})).rulesVersion === rulesVersionMax);
+  });
+  // The first sweep under the new rules waits for ten minutes, or for the next start.
+  const sweep = isUpgrade ? await bed.stop("SIGTERM").then(() => costOf(bed, () => bed.start())) : null;
   return [
-    { name: "read for a segment", unit: "records each", value: recordCount / bed.layout.segmentCount, goal: flat },
-    { name: "CPU time", unit: "s", value: cpuSec },
-    memory,
+    {
+      name: "read for a segment",
+      unit: "records each",
+      value: (recordCount + (sweep?.recordCount ?? 0)) / bed.layout.segmentCount,
+      goal: flat,
+    },
+    { name: "CPU time", unit: "s", value: cpuSec + (sweep?.cpuSec ?? 0) },
+    { ...memory, value: Math.max(memory.value, sweep?.memory.value ?? 0) },
   ];
 }
 

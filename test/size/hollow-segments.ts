@@ -139,7 +139,9 @@ export class HollowSegments {
     return [this.#page, payload];
   }
 
-  /** Copies what overlaps. `beginBytes` is where the fragment begins in `target`, also before it. */
+  /**
+   * Copies what overlaps. `beginBytes` is where the fragment begins in `target`, also before it.
+   */
   copy(fragment: number, target: Uint8Array, beginBytes: number): number {
     let [atBytes, copiedBytes] = [beginBytes, 0];
     for (const view of this.#viewsOf(fragment)) {

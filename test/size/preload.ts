@@ -1,6 +1,6 @@
 /**
- * `node --import` loads this into a server of a bed, or into a command that opens its drives. So the
- * shipped program needs no code for hollow drives.
+ * `node --import` loads this into a server of a bed, or into a command that opens its drives. So
+ * the shipped program needs no code for hollow drives.
  */
 import fs from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
@@ -30,7 +30,9 @@ export interface HollowOrder {
 /** The tally lags by fewer records than this. */
 const tallyEvery = 64;
 
-/** Each drive seems to have a file system of its own, in which only computed fragments take space. */
+/**
+ * Each drive seems to have a file system of its own, in which only computed fragments take space.
+ */
 function modelFileSystems(drives: readonly HollowDrive[], driveBytes: number): void {
   const { open, stat, statfs } = fs;
   Object.assign(fs, {

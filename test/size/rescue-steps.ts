@@ -73,12 +73,12 @@ export async function tier(bed: SizeBed): Promise<Figure[]> {
   const bucket = [`s3://${store.bucket}/bed`, "--s3-endpoint", store.endpoint, "--key-file", join(bed.base, "tier.key")];
   await shutDown(bed);
   Object.assign(bed.environment, store.env);
-  // Fuller drives would evict terabytes.
+  // With fuller drives, or with the usual ages, the tier would upload terabytes.
   bed.driveBytes *= 2;
   await bed.start();
   await bed.settle();
   const { recordCount, memory } = await costOf(bed, async () => {
-    await bed.cfs("admin", "tier", "set", "--s3", ...bucket, "--mode", "tiered");
+    await bed.cfs("admin", "tier", "set", "--s3", ...bucket, "--mode", "tiered", "--age", "36500d", "--snapshot-age", "0");
     await bed.until("the first recovery point", async () => ((await bed.call(adminService.tierStatus, {})).tier?.setCount ?? 0) > 0, 1_000);
   });
   await shutDown(bed);

@@ -101,7 +101,7 @@ export class SizeBed implements AsyncDisposable {
     const env = {
       ...this.environment,
       CFS_HOLLOW: JSON.stringify(order),
-      NODE_OPTIONS: `--import=${new URL("./preload.ts", import.meta.url).href}`,
+      NODE_OPTIONS: `${this.environment["NODE_OPTIONS"] ?? ""} --import=${new URL("./preload.ts", import.meta.url).href}`,
     };
     return new BedProcess([program, ...args, ...drives.flatMap((path) => ["--data", path])], env, join(this.base, `server${number}.log`));
   }
@@ -189,8 +189,8 @@ export class SizeBed implements AsyncDisposable {
       [quietCount, lastCount, lastBusy] = [isQuiet ? quietCount + 1 : 0, count, new Set(busy)];
       return quietCount >= quietLooks || [count - firstCount, 0];
     };
-    await this.until("the workers read records", look, 1_000).catch((cause: Error) => {
-      throw new Error(`${cause.message}\nbusy workers: ${[...lastBusy].join(", ")}`, { cause });
+    await this.until("the workers read records", look, 1_000).catch((cause: unknown) => {
+      throw new Error(`${(cause as Error).message}\nbusy workers: ${[...lastBusy].join(", ")}`, { cause });
     });
   }
 

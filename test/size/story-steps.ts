@@ -113,6 +113,12 @@ export async function deleteHalf(bed: SizeBed): Promise<Figure[]> {
   });
   await whenFreed(bed, before, count);
   return [
+    {
+      name: "the reclaimer read for a segment",
+      unit: "records each",
+      value: (cost.byWorker.get("reclaimer") ?? NaN) / count,
+      goal: { ratioMax: 2 },
+    },
     { name: "workers read before the first byte", unit: "records", value: first() ?? NaN, goal: prompt },
     ...figuresFor(cost, count, "segment"),
   ];
@@ -150,5 +156,12 @@ export async function killedFsck(bed: SizeBed): Promise<Figure[]> {
   await bed.start();
   await bed.settle();
   await mustBeClean(bed, seen);
-  return [{ name: "read, against one without a kill", unit: "times", value: (bed.tally.sum("read") - before) / whole.recordCount }];
+  return [
+    {
+      name: "read, against one without a kill",
+      unit: "times",
+      value: (bed.tally.sum("read") - before) / whole.recordCount,
+      goal: { max: 1.2 },
+    },
+  ];
 }

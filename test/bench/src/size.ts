@@ -1,4 +1,6 @@
-/** The program behind test/bench/size: runs the steps of test/size on two beds, and compares them. */
+/**
+ * The program behind test/bench/size: runs the steps of test/size on two beds, and compares them.
+ */
 import { mkdirSync, mkdtempSync, realpathSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
