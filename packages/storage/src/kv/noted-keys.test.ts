@@ -15,5 +15,7 @@ test("any bytes are keys or CORRUPT", async () => {
   const results = await Promise.allSettled(
     Array.from({ length: 200 }, async (_, at) => decodeKeys(at % 2 ? someBytes() : deflateRawSync(someBytes()))),
   );
-  expect(new Set(results.flatMap((one) => (one.status === "rejected" ? one.reason.code : [])))).toEqual(new Set(["CORRUPT"]));
+  expect(new Set(results.flatMap((one) => (one.status === "rejected" ? (one.reason as { code: string }).code : [])))).toEqual(
+    new Set(["CORRUPT"]),
+  );
 });
