@@ -5,7 +5,7 @@
 import { globSync } from "node:fs";
 import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { bytesOn, Operator } from "./operator.ts";
 
@@ -22,6 +22,7 @@ async function writtenBytes(paths: readonly string[]): Promise<number> {
 }
 
 test.skipIf(reason !== null)("all survivors rebuild its data, and it frees its old fragments when it is back", async () => {
+  vi.stubEnv("NODE_OPTIONS", `--import=${new URL("healing-by-sums.ts", import.meta.url).href}`);
   const prepare = (node: TestNode): void => {
     node.flags = ["--rebuild-after", "2s", "--rebuild-rate", "2M"];
   };
