@@ -36,7 +36,7 @@ const destructive: ReadonlySet<string> = new Set(
     "remove delete rm off unset purge empty drop discard revoke evict deny disconnect detach drain replace retire rollback release",
     "restore resolve promote take-back rotate rotate-key rebuild repair gather stop shutdown umount unmount sync",
     "--force --force-quorum --yes --delete --remove --repair --reset --take-over --snapshots --spread --existing --lazy",
-    "--accept-old-drives --degraded --insecure --prune apply",
+    "--accept-old-drives --degraded --insecure --prune --stop apply",
   ].flatMap((line) => line.split(" ")),
 );
 

@@ -20,12 +20,18 @@ function shareOf(text: string): number {
   throw new UsageError(`"${text}" is no share of the memory; say 1% to 100%`);
 }
 
-/** Returns the text, because a share in a file must follow the machine. */
+/** One spelling for each size, so that a repeated `cfs setup` finds its own value. */
+function sizeText(sizeBytes: number): string {
+  const mebibytes = Math.floor(sizeBytes / 2 ** 20);
+  return mebibytes % 1024 === 0 ? `${mebibytes / 1024}G` : `${mebibytes}M`;
+}
+
+/** Returns text, because a share in a file must follow the machine. */
 export function parseMemory(given: string): string {
   const text = given.trim();
   if (text.includes("%")) shareOf(text);
   else if (/^\d{1,7}$/.test(text)) throw new UsageError(`"${text}" has no unit; say for example 512M, 8G, 25% or auto`);
-  else if (!isAuto(text)) parseBytes(text);
+  else if (!isAuto(text)) return sizeText(parseBytes(text));
   return text;
 }
 
