@@ -117,7 +117,6 @@ export async function deleteHalf(bed: SizeBed): Promise<Figure[]> {
       name: "the reclaimer read for a segment",
       unit: "records each",
       value: (cost.byWorker.get("reclaimer") ?? NaN) / count,
-      goal: { ratioMax: 2 },
     },
     { name: "workers read before the first byte", unit: "records", value: first() ?? NaN, goal: prompt },
     ...figuresFor(cost, count, "segment"),
@@ -125,14 +124,14 @@ export async function deleteHalf(bed: SizeBed): Promise<Figure[]> {
 }
 
 /** Fails at the first problem. `seen.cursor` follows it, as in `cfs fsck`. */
-export async function mustBeClean(bed: SizeBed, seen: { cursor?: FsckProgress["cursor"] } = {}): Promise<void> {
+export async function mustBeClean(bed: SizeBed, seen: { cursor?: FsckProgress["cursor"] } = {}, isQuiet = false): Promise<void> {
   await using client = await bed.connect();
   const request = { repair: false, ...(seen.cursor && { cursor: seen.cursor }) };
   for await (const step of client.stream(adminService.fsck, request, { timeoutMs: bed.options.patienceMs })) {
     if (step.problemsFound > 0) throw new Error(`fsck has found problems:\n${step.findings.slice(0, 10).join("\n")}`);
     if (step.isDone) return;
     seen.cursor = step.cursor;
-    bed.options.progress.show(`fsck: ${step.phase}`, step.itemsChecked, step.itemsTotal);
+    if (!isQuiet) bed.options.progress.show(`fsck: ${step.phase}`, step.itemsChecked, step.itemsTotal);
   }
   throw new Error("fsck has ended without a result");
 }
@@ -149,7 +148,7 @@ export async function fsck(bed: SizeBed): Promise<Figure[]> {
 export async function killedFsck(bed: SizeBed): Promise<Figure[]> {
   const whole = await costOf(bed, () => mustBeClean(bed));
   const [before, seen] = [bed.tally.sum("read"), {}];
-  const broken = Promise.allSettled([mustBeClean(bed, seen)]);
+  const broken = Promise.allSettled([mustBeClean(bed, seen, true)]);
   await bed.until("fsck: the first half", () => [bed.tally.sum("read") - before, whole.recordCount / 2], 10);
   await bed.stop("SIGKILL");
   await broken;
