@@ -86,7 +86,7 @@ test("damaged progress is read as none, or as one that can be stored again", () 
         isFrozen: true,
         progress: Buffer.concat([sound.subarray(0, at), noise, sound.subarray(at + noise.length)]),
       });
-      if (read !== null) expect(progressCodec.decode(progressCodec.encode(read))).toEqual(read);
+      expect(read && progressCodec.decode(progressCodec.encode(read))).toEqual(read);
     }),
     { numRuns: runs(300), seed: 1 },
   );

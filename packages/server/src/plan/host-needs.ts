@@ -7,19 +7,19 @@ import type { Assumptions, BoughtDrive } from "./rebuild-time.ts";
 
 /** By test/bench/size. A segment has 2 MiB in 4+2; wider ones cost less for each byte. */
 export const measuredCosts = {
-  /** The size at which they were measured. */
+  /** The largest size at which they were measured. */
   fileCount: 80_000,
   dataBytes: 200e9,
   segmentDataBytes: 2_097_152,
   fragmentBytes: 528_384,
   recordsPerFile: 3.5,
-  recordsPerSegment: 10.3,
+  recordsPerSegment: 12.5,
   /** Before compression, and without the data of files of up to 4 KiB. */
   stateBytesPerFile: 170,
   stateBytesPerSegment: 345,
   /** Processor time. */
-  fsckUsPerRecord: 51,
-  rebuildUsPerFragment: 3_500,
+  fsckUsPerRecord: 61,
+  rebuildUsPerFragment: 4_900,
 } as const;
 
 export interface HostNeeds {
