@@ -208,7 +208,7 @@ function addRepairWorkers(add: Add, { firstPass, scrubber, comparer, repairer, h
   };
 }
 
-function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): SpaceWorkers {
+function addSpaceWorkers(add: Add, { shards, checker }: Features, work: SegmentWork): SpaceWorkers {
   const { sweeper, reclaimer, defragmenter, compactor, healer, references, packer, packQueue } = work;
   return {
     sweeper: add("sweeper", {
@@ -225,7 +225,7 @@ function addSpaceWorkers(add: Add, { shards }: Features, work: SegmentWork): Spa
       isByTenure: true,
       needsAllShards: false,
       intervalMs: 500,
-      step: () => work.reclaim(),
+      step: () => work.reclaim().finally(() => checker.thawIfStopped()),
       progress: () => ({ doneBytes: reclaimer.bytesDropped, remainingBytes: reclaimer.remainingBytes }),
       close: async () => reclaimer.close(),
     }),

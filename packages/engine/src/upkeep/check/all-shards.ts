@@ -84,6 +84,17 @@ export class AllShards {
     return Math.max(0, bytes);
   }
 
+  /** Those with fragments. Null while a shard has no sums. */
+  async usedDrives(): Promise<number[] | null> {
+    const drives = new Set<number>();
+    for (const shard of this.#team.owners.keys()) {
+      const sums = this.#hasLists() ? await this.#callsOf.ofShard(shard).segmentSumsOf(shard) : null;
+      if (sums === null) return null;
+      for (const { drive, fragmentCount } of sums.drives) if (fragmentCount > 0) drives.add(drive);
+    }
+    return [...drives];
+  }
+
   /** Each node repairs the derived keys and sums of its shards. Returns how many were wrong. */
   async mendLists(signal: AbortSignal): Promise<number> {
     const counts = await this.#callsOf.everywhere(async (calls, node) => {

@@ -176,6 +176,16 @@ export class Checker {
     }
   }
 
+  /**
+   * For another worker, because a stopped checker cannot limit the old values. It reads no records,
+   * so that the same defect cannot stop its caller.
+   */
+  async thawIfStopped(): Promise<void> {
+    if (!this.#parts.worker().isStopped) return;
+    const frozen = this.#parts.shards.list.filter(({ isLed, state }) => isLed && state.frozen.head?.isFrozen === true);
+    await inParallel(frozen, shardsAtOnce, (shard) => shard.turn(() => this.#end(shard)));
+  }
+
   async #work(): Promise<void> {
     const { shards, clock } = this.#parts;
     this.#rested.atMs = clock.monotonicMs();

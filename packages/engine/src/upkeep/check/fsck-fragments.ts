@@ -45,13 +45,14 @@ export class FragmentCheck {
   async run(): Promise<void> {
     const [tally, { suspects, signal }] = [this.#tally, this.#options];
     let reached = { segment: tally.cursor.segment, segmentsDone: tally.cursor.segmentsDone };
-    const spanned = suspects?.spans.reduce((sum, [first, last]) => sum + last - first + 1, 0) ?? Infinity;
+    const spans = await this.#suspectSpans();
+    const spanned = spans?.reduce((sum, [first, last]) => sum + last - first + 1, 0) ?? Infinity;
     const totalCount = Math.min(spanned, this.#parts.engine.overview.usage.segments);
     const phase = suspects === null ? "fragments" : "suspect fragments";
     // In their order, each with the cursor in front of its segment.
     const working = new Map<Promise<unknown>, typeof reached>();
     tally.counts = () => ({ phase, doneCount: reached.segmentsDone - working.size, totalCount });
-    for await (const segment of this.#segments(reached.segment as SegmentId)) {
+    for await (const segment of this.#segments(spans, reached.segment as SegmentId)) {
       signal.throwIfAborted();
       const work: Promise<unknown> = this.#checkSegment(segment).then(() => working.delete(work));
       // One that fails stays in the set, and ends the run.
@@ -68,14 +69,21 @@ export class FragmentCheck {
     await this.#repair();
   }
 
+  /** Null: all segments. A drive can have gone since the screening has read its headers. */
+  async #suspectSpans(): Promise<readonly SegmentSpan[] | null> {
+    const [{ allShards, segments }, { suspects }] = [this.#parts.engine, this.#options];
+    if (suspects === null) return null;
+    return (await allShards.usedDrives())?.every((drive) => segments.isHere(drive)) === true ? suspects.spans : null;
+  }
+
   /** In ascending order. */
-  async *#segments(after: SegmentId | 0): AsyncGenerator<Segment> {
-    const [{ allShards }, { suspects }] = [this.#parts.engine, this.#options];
-    if (suspects === null) {
+  async *#segments(suspected: readonly SegmentSpan[] | null, after: SegmentId | 0): AsyncGenerator<Segment> {
+    const { allShards } = this.#parts.engine;
+    if (suspected === null) {
       yield* allShards.segments(after);
       return;
     }
-    const spans = [...suspects.spans, ...Array.from(this.#unrepaired.keys(), (id): SegmentSpan => [id, id])];
+    const spans = [...suspected, ...Array.from(this.#unrepaired.keys(), (id): SegmentSpan => [id, id])];
     for (const [first, last] of spans.sort(([one], [other]) => one - other)) {
       if (last <= after) continue;
       yield* allShards.segmentsIn([Math.max(first, after + 1) as SegmentId, last]);
@@ -94,7 +102,8 @@ export class FragmentCheck {
   async #checkSegment(segment: Segment): Promise<void> {
     const { isRepair, suspects } = this.#options;
     for (const [fragment, { drive }] of segment.places.entries()) {
-      if (suspects?.drives.has(drive) === false && !this.#isUnrepaired(segment, fragment)) continue;
+      const isCleared = suspects?.drives.has(drive) === false && this.#parts.engine.segments.isHere(drive);
+      if (isCleared && !this.#isUnrepaired(segment, fragment)) continue;
       const fault = await this.#faultOf(segment, fragment);
       if (fault === null) continue;
       this.#tally.foundCount++;

@@ -1,0 +1,43 @@
+/** A screening takes days, and drives and its own worker can fail in that time. */
+import { silentLogger, systemClock } from "@cfs/core";
+import { expect, test, vi } from "vitest";
+import { Worker } from "../../shards/workers/worker.ts";
+import { EngineBed } from "../../testing/engine-bed.ts";
+import { fsck } from "./fsck.ts";
+import { Screening } from "./screening.ts";
+
+const never = new AbortController().signal;
+const clock = { ...systemClock(), after: (_delayMs: number, callback: () => void) => systemClock().after(1, callback) };
+const soon = { timeout: 4_000 };
+
+test.each([
+  [[], []],
+  [[4], [expect.stringContaining("is missing, with 1 fragment;")]],
+])("the drives %j, which go after their headers were read, are findings", async (drives, expected) => {
+  await using bed = await EngineBed.start();
+  const { engine } = bed;
+  const parts = { engine, drives: { members: [] }, clock, logger: silentLogger };
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 600_000 });
+  await expect.poll(() => engine.allShards.bytesOn(4), soon).toBeTruthy();
+  expect(await new Screening(parts).run(true, never)).toMatchObject({ spans: [] });
+  for (const drive of drives) engine.segments.removeDrive(drive);
+  const [headers, walks] = [vi.spyOn(engine.segments, "checkHeader"), vi.spyOn(engine.allShards, "segments")];
+  const reports = await Array.fromAsync(fsck(parts, { repair: false }, never));
+  expect(reports.flatMap(({ findings }) => findings)).toEqual(expected);
+  expect([headers.mock.calls.length, walks.mock.calls.length]).toEqual([drives.length, drives.length]);
+});
+
+test("a shard does not stay frozen under a checker that a defect has stopped", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const { checker, shards } = bed.engine;
+  using isStopped = vi.spyOn(Worker.prototype, "isStopped", "get");
+  isStopped.mockImplementation(function (this: Worker) {
+    return this.name === "checker";
+  });
+  await checker.callsOf.everywhere((calls) => calls.beginScreening(1, 1));
+  await expect.poll(() => shards.first.state.frozen.head, soon).toBeNull();
+  const { oldBytes } = shards.first.state.frozen;
+  await bed.create();
+  shards.first.machine.store();
+  expect(shards.first.state.frozen.oldBytes).toBe(oldBytes);
+});
