@@ -379,6 +379,18 @@ describe("damage is mended:", () => {
     expect(new KvState(sample.world.kv).inode(sample.packed)?.nlink).toBe(1);
   });
 
+  test.each(["packed", "file"] as const)("the data of an unreadable region (%s) stays for a sound replica of it", async (name) => {
+    const sample = new Sample();
+    const [{ kv }, key] = [sample.world, keys.regionKey(sample[name], 0)];
+    const counters = (state = new KvState(kv)) => [state.segment(segment)?.chunks, state.logRun(1), state.usage().journalLiveBytes];
+    const [sound, before] = [kv.get(key), counters()];
+    sample.put(key, Uint8Array.of(99));
+    await mended(sample);
+    expect(counters()).toEqual(before);
+    sample.put(key, sound);
+    expect(await mended(sample)).toEqual([]);
+  });
+
   test("a lost file that has got a name since the check keeps its count", async () => {
     const sample = new Sample();
     const { world, packed: ino } = sample;

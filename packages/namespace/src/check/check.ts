@@ -132,7 +132,7 @@ export async function checkShards(
   const targets = links.length === shards.length ? unevenLinks(links) : runs.map(({ shard }) => isOpen(shard));
   const nameless = new Set(doomed.map(({ id }) => Number(id)));
   if (targets.includes(true)) await lookAtLinks(runs, targets, nameless, list);
-  const problems = keepNamed(list.problems, (ino) => !nameless.has(ino));
+  const problems = keepNamed(keepUncounted(list.problems), (ino) => !nameless.has(ino));
   if (list.isFull)
     problems.push({ shard: 0, what: "check", id: "", message: `${list.unlistedCount} more problems are not listed`, mends: [] });
   return problems;
@@ -146,6 +146,20 @@ function dropsContent({ what, mends }: Problem): boolean {
 /** Nothing is taken for garbage while a name may lead to it. */
 export function keepNamed(problems: readonly Problem[], mayHaveName: (ino: number) => boolean): Problem[] {
   return problems.map((problem) => (dropsContent(problem) && mayHaveName(Number(problem.id)) ? { ...problem, mends: [] } : problem));
+}
+
+function releasesData(mend: ProblemMend): boolean {
+  if (mend.kind === "segment") return mend.refs.some(({ delta }) => delta < 0);
+  if (mend.kind === "extentBytes") return mend.bytes.some(({ delta }) => delta < 0);
+  if (mend.kind === "logRun") return mend.extentsDelta < 0 || mend.bytesDelta < 0;
+  return mend.kind === "usage" && mend.name === "journalLiveBytes" && mend.delta < 0;
+}
+
+/** A recount lacks the extents of an unreadable region or version. A replica may have them. */
+function keepUncounted(problems: readonly Problem[]): Problem[] {
+  const unread = problems.filter(({ what, id }) => what === "record" && /^(H.{4})?E/s.test(Buffer.from(id, "hex").toString("latin1")));
+  const shards = new Set(unread.map(({ shard }) => shard));
+  return problems.map((problem) => (shards.has(problem.shard) && problem.mends.some(releasesData) ? { ...problem, mends: [] } : problem));
 }
 
 async function checkSuperblock({ kv, shard, report }: LinkRun, shardCount: number): Promise<void> {
