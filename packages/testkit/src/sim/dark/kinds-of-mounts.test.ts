@@ -169,10 +169,11 @@ describe.each([1, 3])("a mount with a write-back cache, at %i servers", { timeou
 test("the next coordinator is asked for an epoch only beside a write-back cache, as 0.3.0 needs it", async () => {
   const bed = await Bed.open(3);
   const asksAfterFailOver = async (): Promise<boolean> => {
-    const spies = bed.servers.list.map(({ serving }) => vi.spyOn(serving!.streams, "call").mockClear());
+    // The restarted server can win the election, and has new streams then.
+    using spy = vi.spyOn(Object.getPrototypeOf(bed.server(1).serving!.streams), "call");
     await bed.restart(bed.engine.shards.team.self);
     await bed.settled();
-    const offers = spies.flatMap(({ mock }) => mock.settledResults.filter((_, at) => mock.calls[at]?.[2] === "offer"));
+    const offers = spy.mock.settledResults.filter((_, at) => spy.mock.calls[at]?.[2] === "offer");
     return offers.some(({ value }) => (value as { needsEpochs?: boolean } | undefined)?.needsEpochs === true);
   };
   expect(await asksAfterFailOver()).toBe(false);
