@@ -148,7 +148,7 @@ export class Rocks {
   #written: Promise<unknown> = Promise.resolve();
   #closed: Promise<void> | null = null;
   /** A `get` has waited for the drive, also one of a snapshot. */
-  onWait: (() => void) | null = null;
+  onWait: ((waitedMs: number) => void) | null = null;
   /** A scan has passed more deleted entries than it has found, in this range. */
   onTombstones: ((count: number, begin: string, end: string) => void) | null = null;
 
@@ -175,13 +175,14 @@ export class Rocks {
 
   /** Small values share slabs of memory. Copy a value to keep it for long. */
   get(key: string): Uint8Array | null {
+    const beganMs = performance.now();
     let answer: number;
     try {
       answer = this.#view.get(scratch, scratch.write(key, 0, "latin1"));
     } catch (reason) {
       return fail("read", this.#path, reason);
     }
-    if ((answer & 1) === 1) (this.#origin ?? this).onWait?.();
+    if ((answer & 1) === 1) (this.#origin ?? this).onWait?.(performance.now() - beganMs);
     const valueBytes = answer >> 1;
     if (valueBytes < 0) return null;
     if (key.length + valueBytes > scratch.length) {

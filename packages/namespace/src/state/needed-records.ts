@@ -73,7 +73,7 @@ export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthByte
   const uses = new Map<string, BackReference>();
   let indexes: readonly number[] = [];
   const findRegions = (): void => {
-    const inode = readIn(state, need, (view) => view.inodeWithInline(ino));
+    const inode = readIn(state, need, (view) => (need.withInline === false ? view.inode(ino) : view.inodeWithInline(ino)));
     if (inode?.hasExtents !== true) return;
     const begin = Math.floor(offsetBytes / regionBytes);
     const end = Math.ceil(Math.min(offsetBytes + lengthBytes, inode.sizeBytes) / regionBytes);
@@ -122,6 +122,7 @@ export function prefetchCommand(stateOf: StateOf, command: ClientCommand): Loadi
       return together([content(source, sourceOffsetBytes, lengthBytes, { cut }), content(target, targetOffsetBytes, lengthBytes)]);
     }
     case "reap":
-      return content(command.ino, 0);
+      // Only a snapshot needs the bytes of a small file that goes.
+      return content(command.ino, 0, Infinity, { ...change, withInline: (stateOf(command.ino)?.versions.newest ?? 0) > 0 });
   }
 }

@@ -126,7 +126,7 @@ export class RocksEngine {
     this.#cache = cache;
     this.#tuner = new RocksTuner({ db, shapeFor, space, flush }, shapeFor(tableBytes));
     memory.noteTables(this.#cache, tableBytes);
-    db.onWait = () => memory.noteWait("loop");
+    db.onWait = (waitedMs) => memory.noteLoopWait(waitedMs);
   }
 
   /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
@@ -181,7 +181,7 @@ export class RocksEngine {
   load(keys: readonly KvKey[]): Promise<void> {
     const slices = slicesOf(keys.toSorted(), Math.min(keysPerLoadMax, Math.ceil(keys.length / loadThreadsPerCall)));
     return inParallel(slices, Math.min(keys.length, loadThreadsPerCall), async (slice) => {
-      if (await this.#loadThreads.run(1, () => this.#db.load(slice))) this.#memory.noteWait("thread");
+      if (await this.#loadThreads.run(1, () => this.#db.load(slice))) this.#memory.noteThreadWait();
     });
   }
 

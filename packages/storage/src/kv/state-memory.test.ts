@@ -53,7 +53,9 @@ test("the cache follows the state up to the budget, and a state is cold for a wh
   memory.noteTables(caches[2], null);
   expect(sizes).toEqual([17, 238, 0]);
   expect(memory.isCold).toBe(false);
-  memory.noteWait("loop");
+  for (let count = 0; count < 100; count++, nowMs += 100) memory.noteLoopWait(1);
+  expect(memory.isCold).toBe(false);
+  for (let count = 0; count < 3; count++) memory.noteLoopWait(8);
   expect(memory.isCold).toBe(true);
   nowMs += 60_000;
   expect(memory.isCold).toBe(false);

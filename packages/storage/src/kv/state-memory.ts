@@ -22,7 +22,9 @@ const strayReadsMax = 1000;
 const smallStateBytes = 16 << 20;
 /** Blocks are compressed only in the tables. */
 const cacheToTables = 3;
-/** Only the read that finds the state cold holds up the event loop. So that happens this rarely. */
+/** Two or three seeks. Rehearsals would cost the event loop more than shorter waits do. */
+const waitedMsPerSecondMax = 20;
+/** Only the reads that find the state cold hold up the event loop. So that happens this rarely. */
 const coldMs = 30_000;
 
 export class StateMemory {
@@ -32,6 +34,7 @@ export class StateMemory {
   /** The copy that is read has most of the memory. */
   #reader: RocksCache | null = null;
   #strayCount = 0;
+  #recent = { sinceMs: -Infinity, waitedMs: 0 };
   #coldUntilMs: number | null = null;
   /** Of the largest copy. */
   tableBytes = 0;
@@ -76,8 +79,16 @@ export class StateMemory {
     for (const cache of this.#copies.keys()) cache.resize(cache === this.#reader ? totalBytes - otherCount * otherBytes : otherBytes);
   }
 
-  noteWait(where: "loop" | "thread"): void {
-    this.waitCounts[where]++;
+  noteLoopWait(waitedMs: number): void {
+    this.waitCounts.loop++;
+    const nowMs = this.#clock?.monotonicMs() ?? 0;
+    if (nowMs - this.#recent.sinceMs > 1000) this.#recent = { sinceMs: nowMs, waitedMs: 0 };
+    this.#recent.waitedMs += waitedMs;
+    if (this.#recent.waitedMs >= waitedMsPerSecondMax) this.#coldUntilMs = nowMs + coldMs;
+  }
+
+  noteThreadWait(): void {
+    this.waitCounts.thread++;
     if (this.#clock !== null) this.#coldUntilMs = this.#clock.monotonicMs() + coldMs;
   }
 
