@@ -25,9 +25,10 @@ export class RecordCache<K, V> implements GenerationMember {
   readonly #kv: Pick<OrderedKv, "get">;
   readonly #kind: RecordKind<K, V>;
   readonly #generations: Generations;
-  #dirty = new Map<K, V | null>();
-  #young = new Map<K, V | null>();
-  #old = new Map<K, V | null>();
+  // Null while empty. A server has 17,000 caches, and their empty maps would take 10 MB.
+  #dirty: Map<K, V | null> | null = null;
+  #young: Map<K, V | null> | null = null;
+  #old: Map<K, V | null> | null = null;
   readonly emptiness: Emptiness = { setCount: 0, emptyAt: -1 };
 
   constructor(kv: Pick<OrderedKv, "get">, kind: RecordKind<K, V>, capacity: CacheCapacity) {
@@ -37,19 +38,19 @@ export class RecordCache<K, V> implements GenerationMember {
   }
 
   get dirtyCount(): number {
-    return this.#dirty.size;
+    return this.#dirty?.size ?? 0;
   }
 
   get cleanCount(): number {
-    return this.#young.size + this.#old.size;
+    return (this.#young?.size ?? 0) + (this.#old?.size ?? 0);
   }
 
   get(key: K): V | null {
-    let value = this.#dirty.get(key);
+    let value = this.#dirty?.get(key);
     if (value !== undefined) return value;
-    value = this.#young.get(key);
+    value = this.#young?.get(key);
     if (value !== undefined) return value;
-    value = this.#old.get(key);
+    value = this.#old?.get(key);
     if (value === undefined) {
       const bytes = this.#kv.get(this.#kind.keyOf(key));
       value = bytes === null ? null : this.#kind.decode(bytes);
@@ -59,6 +60,7 @@ export class RecordCache<K, V> implements GenerationMember {
   }
 
   #keep(key: K, value: V | null): void {
+    this.#young ??= new Map();
     const before = this.#young.size;
     this.#young.set(key, value);
     if (this.#young.size > before) this.#generations.grew(this);
@@ -66,29 +68,30 @@ export class RecordCache<K, V> implements GenerationMember {
 
   age(): boolean {
     this.#old = this.#young;
-    this.#young = new Map();
-    return this.#old.size === 0;
+    this.#young = null;
+    return this.#old === null;
   }
 
   /** From now until the next drain the value is dirty; null deletes. */
   set(key: K, value: V | null): void {
-    this.#dirty.set(key, value);
+    (this.#dirty ??= new Map()).set(key, value);
     this.emptiness.setCount++;
   }
 
   /** Appends all dirty records to `batch`; they are clean afterwards, so the batch must be written before the next read. */
   drain(batch: KvWrite[]): void {
+    if (this.#dirty === null) return;
     const { keyOf, encode } = this.#kind;
     for (const [key, value] of this.#dirty) batch.push({ key: keyOf(key), value: value === null ? null : encode(value) });
     const drained = this.#dirty;
-    this.#dirty = new Map();
+    this.#dirty = null;
     for (const [key, value] of drained) this.#keep(key, value);
   }
 
   /** Dirty records whose keys lie in [begin, end), in no order. */
   dirtyBetween(begin: KvKey, end: KvKey): KvWrite[] {
     const found: KvWrite[] = [];
-    for (const [id, value] of this.#dirty) {
+    for (const [id, value] of this.#dirty ?? []) {
       const key = this.#kind.keyOf(id);
       if (key >= begin && key < end) found.push({ key, value: value === null ? null : this.#kind.encode(value) });
     }
