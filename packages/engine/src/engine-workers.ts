@@ -225,6 +225,7 @@ function addSpaceWorkers(add: Add, { shards, checker }: Features, work: SegmentW
       isByTenure: true,
       needsAllShards: false,
       intervalMs: 500,
+      // oxlint-disable-next-line typescript/no-misused-promises -- finally waits for this promise
       step: () => work.reclaim().finally(() => checker.thawIfStopped()),
       progress: () => ({ doneBytes: reclaimer.bytesDropped, remainingBytes: reclaimer.remainingBytes }),
       close: async () => reclaimer.close(),
