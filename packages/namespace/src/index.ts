@@ -81,6 +81,7 @@ export {
   rulesWithMovedTenants,
   rulesWithLineage,
   rulesWithRootFiles,
+  rulesWithSharedWork,
   rulesWithSpreading,
   rulesWithStamps,
   rulesWithSuspension,

@@ -105,6 +105,8 @@ export const rulesWithLoans: number = 11;
 export const rulesWithCatchUp: number = 11;
 /** The first version in which the second shard has the voters of the first, and files of `/`. */
 export const rulesWithRootFiles: number = 11;
+/** The first version whose servers know the leases and messages for mounts that work together. */
+export const rulesWithSharedWork: number = 11;
 /** Quotas count large attributes, many names and the trash. A schedule can have `resumesMs`. */
 export const rulesWithFullCharges: number = 11;
 /** The first version in which commands queue the work of the S3 tier. */

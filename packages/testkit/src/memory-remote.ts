@@ -45,6 +45,7 @@ export class MemoryRemote extends SessionQueries implements Remote {
   /** Round trips, by kind of request. */
   readonly calls: Map<string, number> = new Map();
   clientId: ClientId;
+  sharesWork: boolean = true;
   readonly #server: MemoryServer;
   /** Not answered or not durable yet, in order. */
   readonly #pending: Set<Pending> = new Set();

@@ -172,6 +172,8 @@ export interface Remote extends Partial<QuotaRemote> {
   readonly placement: Placement;
   /** New files of the root directory are better off in `rootFilesSlot`. */
   readonly placesRootFiles?: boolean;
+  /** All servers know the leases and messages for mounts that work together. */
+  readonly sharesWork?: boolean;
   /** The shards that nobody serves now. Requests for their inodes and slots wait. */
   readonly dark?: { readonly isEmpty: boolean; has(place: number): boolean };
   /** The directory of a tenant. The server shows it nothing above that. */

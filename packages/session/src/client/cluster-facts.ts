@@ -5,6 +5,7 @@ import {
   rulesWithFirstPages,
   rulesWithRepeatedClaims,
   rulesWithRootFiles,
+  rulesWithSharedWork,
   rulesWithStamps,
   rulesWithTraces,
   rulesWithWasteLists,
@@ -26,6 +27,7 @@ export abstract class ClusterFacts extends SessionQueries {
   nodesTakeTraces = false;
   /** All servers answer `fetchBlockNames`. */
   namesBlocks: boolean = false;
+  sharesWork: boolean = false;
   #awaitsSpace = false;
   protected mayRepeatClaims: boolean = false;
   #knowsRootFiles = false;
@@ -44,6 +46,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
+    this.sharesWork = rulesVersion >= rulesWithSharedWork;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -65,6 +68,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.#awaitsSpace ||= rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims ||= rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
+    this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }

@@ -172,7 +172,8 @@ export class Connections {
     };
     if (signal.aborted) this.#closeLane(lane, CfsError.from(signal.reason));
     const kind = { isSupervised: this.#parts.handOver !== undefined, tellsVersion: this.#parts.programVersion !== undefined };
-    lane.frames.send({ head: encodeClientMessage({ ...this.#hello(), ...kind, knowsRoutes: true, isJoining, epoch }), payload: [] });
+    const abilities = { knowsRoutes: true, sharesWork: true };
+    lane.frames.send({ head: encodeClientMessage({ ...this.#hello(), ...kind, ...abilities, isJoining, epoch }), payload: [] });
     const giveUp = (): void => this.endLane(lane, new CfsError("TIMED_OUT", `${connection.peer} does not answer the hello`));
     const cancel = epoch === 0 && this.#hello().isReturning ? this.#parts.clock.after(welcomeMs, giveUp) : null;
     const answer = await promise;

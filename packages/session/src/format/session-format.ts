@@ -84,6 +84,8 @@ export type ClientMessage =
       readonly tellsVersion?: boolean | undefined;
       /** It takes `routes`. Mounts before 0.3.0 do not. */
       readonly knowsRoutes?: boolean | undefined;
+      /** It knows the leases and messages for mounts that work together. Since 0.4.0. */
+      readonly sharesWork?: boolean | undefined;
       /** It adds a connection to those that it has, and believes that it is not suspended. */
       readonly isJoining?: boolean | undefined;
       /** Of the map that has led the client here; 0 when it looks for the coordinator. */
@@ -157,7 +159,15 @@ export type ClientMessage =
 const shared = new ByteWriter(8192);
 
 /** They share a byte of the hello, so that an older server still gets as far as the version. */
-const helloFlags = { isAlone: 1, isRepeatable: 2, isSupervised: 4, tellsVersion: 8, knowsRoutes: 16, isJoining: 32 } as const;
+const helloFlags = {
+  isAlone: 1,
+  isRepeatable: 2,
+  isSupervised: 4,
+  tellsVersion: 8,
+  knowsRoutes: 16,
+  isJoining: 32,
+  sharesWork: 64,
+} as const;
 type KindOfClient = Pick<ClientMessage & { readonly type: "hello" }, keyof typeof helloFlags>;
 
 function flagsOf(kind: KindOfClient): number {

@@ -73,6 +73,8 @@ export class LeaseTable {
   nowMs: () => number = () => 0;
   /** False for a mount of session version 12: it only ever gets and gives back whole slots. */
   knowsInodes: (session: ClientId) => boolean = () => true;
+  /** False for a mount before 0.4.0, and while such a server may take the shard over. */
+  sharesWork: (session: ClientId) => boolean = () => true;
   onRecall: (session: ClientId, recall: Recall) => void = () => undefined;
 
   /**

@@ -20,7 +20,7 @@ export const sessionsMax = 16_384;
 
 export interface ActiveSession {
   readonly clientId: ClientId;
-  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version" | "knowsRoutes">;
+  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version" | "knowsRoutes" | "sharesWork">;
   readonly tenantId: string;
   /** The release of its program; empty while that is not known. */
   version: string;

@@ -9,6 +9,7 @@
  */
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
+import { rulesWithSharedWork } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { EarlierMounts, isEarlierMount } from "../earlier/earlier-mounts.ts";
 import { mustKnowVersion, sessionVersionMin } from "../format/session-format.ts";
@@ -24,7 +25,7 @@ import type { AnswerPorts } from "./request-handler.ts";
 import type { ConflictReport, Eviction, SessionInfo } from "./session-info.ts";
 import { SessionLink } from "./session-link.ts";
 import { SessionTable } from "./session-table.ts";
-import { logAt, openSessionIn } from "./shard-logs.ts";
+import { logAt, openSessionIn, rulesVersionOf } from "./shard-logs.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
 import { Summons } from "./summons.ts";
 
@@ -77,6 +78,8 @@ export class SessionServer {
     this.departures = new Departures({ ...parts, links: this.#links, onEvicted: (eviction) => this.onEvicted(eviction) }, this.#table);
     parts.sharing.leases.nowMs = () => parts.clock.monotonicMs();
     parts.sharing.leases.knowsInodes = (clientId) => this.#table.get(clientId)?.hello.version !== sessionVersionMin;
+    parts.sharing.leases.sharesWork = (clientId) =>
+      this.#table.get(clientId)?.hello.sharesWork === true && rulesVersionOf(parts.shards) >= rulesWithSharedWork;
     this.summons = new Summons(parts, this.#table, this.departures);
     parts.sharing.leases.onRecall = (clientId, lease) => this.#linkFor(clientId, lease.key)?.recall({ type: "recall", lease });
     parts.sharing.delegations.onRecall = (clientId, file) => this.#linkFor(clientId, file.ino)?.recall({ type: "recallDelegation", file });
