@@ -838,6 +838,9 @@ importers:
       '@cfs/engine':
         specifier: workspace:*
         version: link:../engine
+      '@cfs/fuse':
+        specifier: workspace:*
+        version: link:../fuse
       '@cfs/membership':
         specifier: workspace:*
         version: link:../membership

@@ -27,7 +27,7 @@ const firstSystemTests = [
 const storedData = "test/releases/stored-data.test.ts";
 /** They run in `test:system`, so that `npm test` ends within 20 minutes on a slow machine. */
 const longUnitTests = [
-  "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space}/*.test.ts",
+  "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space,together}/*.test.ts",
   "packages/testkit/src/{sim/regressions,shard/catch-up,conformance/transport-suite}.test.ts",
   "packages/catalog/src/{catalog,indexer/follower.prop}.test.ts",
   "packages/engine/src/upkeep/reclaim/{defragmenter,large-deletes}.test.ts",

@@ -7,6 +7,7 @@ export { connectGateway, connectVfs } from "./connected-vfs.ts";
 export type { ConnectedVfs } from "./connected-vfs.ts";
 export { reportDeadSession } from "./dead-session.ts";
 export type { DeadSession } from "./dead-session.ts";
+export { DirectReads } from "./direct/direct-reads.ts";
 export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
 export { clonePath, gatherPath, restoreSnapshot } from "./tree-copies.ts";

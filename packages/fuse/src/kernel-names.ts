@@ -20,6 +20,7 @@ import { blindMsMax } from "./walk-gate.ts";
 export interface KernelNamesParts extends NameExpiryParts {
   readonly vfs: Pick<Vfs, "lookupCount">;
   readonly sizes: Pick<KernelSizes, "told">;
+  readonly nextTurn?: () => Promise<void>;
   readonly handOver?: HandOver | undefined;
 }
 
@@ -154,7 +155,7 @@ export class KernelNames {
   async expire(owner: InodeNumber | "all"): Promise<void> {
     if (this.#tracked === null) return;
     // Results that the Vfs has returned by a promise reach the table first.
-    await (this.#nextTurn ??= setImmediate().then(() => void (this.#nextTurn = null)));
+    await (this.#nextTurn ??= (this.#parts.nextTurn?.() ?? setImmediate()).then(() => void (this.#nextTurn = null)));
     const { table, expiry } = this.#tracked;
     await expiry.expire(owner === "all" ? table.all() : table.ownedBy(owner));
   }

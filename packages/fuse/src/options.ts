@@ -1,5 +1,6 @@
 /** Options of a session: what each means, its unit, default and range. */
 import { release } from "node:os";
+import { setImmediate } from "node:timers/promises";
 import { CfsError, kernelPageBytes, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
 import { canReadStacks, isDying, isWalkingPath } from "./callers.ts";
@@ -80,6 +81,8 @@ export interface SessionOptions {
    * stood still. `count` is the number of requests that were waiting.
    */
   readonly beforeRequests?: (count: number) => void;
+  /** Resolves in the next turn of the event loop. A simulation has its own loop. */
+  readonly nextTurn?: () => Promise<void>;
   /** Log every request at debug level. Default: the environment variable CFS_FUSE_TRACE is set. */
   readonly trace?: boolean;
 }
@@ -126,6 +129,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     kernelRelease: options.kernelRelease ?? release(),
     isOutOfReach: options.isOutOfReach ?? (() => false),
     beforeRequests: options.beforeRequests ?? (() => undefined),
+    nextTurn: options.nextTurn ?? setImmediate,
     trace: options.trace ?? process.env["CFS_FUSE_TRACE"] !== undefined,
   };
 }

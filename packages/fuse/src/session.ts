@@ -150,7 +150,7 @@ export class FuseSession {
   }
 
   #makeContext(flags: readonly InitFlagName[]): Context {
-    const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads } = this.#options;
+    const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads, nextTurn } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
     const kernel = { vfs: this.#vfs, invalidator: this.#invalidator };
     const sizes = new KernelSizes(kernel);
@@ -163,7 +163,7 @@ export class FuseSession {
       replies: this.#replies,
       pages: new PagePool(),
       names: new KernelNames(
-        { ...kernel, sizes, clock: this.#clock, isWalkingPath, hasRequestIn, handOver: this.#kept?.handOver },
+        { ...kernel, sizes, clock: this.#clock, isWalkingPath, hasRequestIn, nextTurn, handOver: this.#kept?.handOver },
         { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease, seesThreads },
       ),
       sizes,

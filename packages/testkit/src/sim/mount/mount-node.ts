@@ -24,7 +24,7 @@ import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import { watchSession } from "./session-watch.ts";
 import type { SimWires } from "./sim-connection.ts";
-import { simSender } from "./sim-sender.ts";
+import { simReader, simSender } from "./sim-sender.ts";
 
 const retryMs = 200;
 
@@ -137,7 +137,8 @@ export class MountNode {
     session.sender = simSender({ ...this.#parts, process, session, clock, logger });
     rules.session(session);
     const cache = rules.cache?.({ sim, process, session, clock, logger, random: this.#parts.random.fork(`cache ${process.life}`) });
-    const vfs = new CachedVfs({ remote: session, cache, clock, logger, ids: this.ids });
+    const direct = this.#parts.plan.hasUsualSizes === true && { reader: simReader({ ...this.#parts, process, session, clock, logger }) };
+    const vfs = new CachedVfs({ ...direct, remote: session, cache, clock, logger, ids: this.ids });
     const mounted: Mounted = {
       node: this,
       life: process.life,

@@ -82,6 +82,8 @@ export interface MountPlan {
   readonly defragments: boolean;
   /** Mounts pack groups of at least so many records themselves; 0: none. */
   readonly packedRecordsMin: number;
+  /** Mounts pack and read fragments as the product does. `packedRecordsMin` has no effect. */
+  readonly hasUsualSizes?: boolean;
   /** 0 to 1: segments of mounts that have a wrong byte, with right checksums. */
   readonly wrongSegmentRate: number;
   readonly thinkMeanUs: number;

@@ -5,12 +5,11 @@
  *
  * Each start is a new incarnation over the same disk and store.
  */
-import assert from "node:assert";
 import { ClusterTime, JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, searchAddresses, Serving } from "@cfs/cluster";
 import type { NodeCard, NodeService, Served } from "@cfs/cluster";
 import { CfsError, formatAddress, Periodic, smallBudget, SteadyClock, stretchOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { BlockService, OwnDrives } from "@cfs/drives";
+import { BlockService, OwnDrives, Tickets } from "@cfs/drives";
 import { openEngine, OperationFigures, Rebuilder, Replicas, segmentWorkOf } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
 import type { EngineParts, Holders, NodeEngine, Shards } from "@cfs/engine";
@@ -205,7 +204,7 @@ export class ServerNode {
         async (...what) => packSegmentSync(...what),
         async (...what) => surveyChunksSync(...what),
       ),
-      directReads: { tickets: { issue: () => new Uint8Array(0) }, addressOf },
+      directReads: { tickets: new Tickets({ clock, secret: () => null }), addressOf },
       connectDrives: (node, signal) => this.#connectDrives(node, signal),
       rebuildAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.rebuild(request)),
     };
@@ -220,11 +219,11 @@ export class ServerNode {
     this.#listen(parts, own, links, serving);
   }
 
-  #listen({ io, logger }: NodeParts, own: OwnDrives, links: PeerLinks, serving: Serving<SimService>): void {
+  #listen({ io, clock, logger }: NodeParts, own: OwnDrives, links: PeerLinks, serving: Serving<SimService>): void {
     const blocks = new BlockService({
       containers: own.containers,
       inbox: own.inbox,
-      tickets: { check: () => assert.fail("simulated mounts have no read plans") },
+      tickets: new Tickets({ clock, secret: () => null }),
       pool: io.pool,
       logger,
     });

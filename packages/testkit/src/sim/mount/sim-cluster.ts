@@ -19,7 +19,7 @@ export class SimCluster {
   readonly mounts: MountNode[] = [];
   readonly #parts: Omit<MountNodeParts, "random" | "onMounted">;
 
-  constructor(parts: Pick<ServerNodeParts, "sim" | "plan" | "rules" | "openTier" | "onApplied">) {
+  constructor(parts: Pick<ServerNodeParts, "sim" | "plan" | "rules" | "openTier" | "onApplied" | "filterIo">) {
     const { sim } = parts;
     const logger = sim.logger.bind(sim);
     this.sim = sim;

@@ -1,8 +1,8 @@
 /**
- * The direct writes of a simulated mount. It packs single records, takes a random time for that,
- * and now and then computes wrong parity.
+ * The direct reads and writes of a simulated mount. It packs single records, takes a random time
+ * for that, and now and then computes wrong parity.
  */
-import { DirectWrites } from "@cfs/client";
+import { DirectReads, DirectWrites } from "@cfs/client";
 import type { Clock, Logger } from "@cfs/core";
 import { packSegmentSync } from "@cfs/native";
 import type { packSegment } from "@cfs/native";
@@ -27,9 +27,19 @@ export interface SimSenderParts {
 
 const packMeanUs = 3_000;
 
+export function simReader({ wires, process, session, clock, logger }: SimSenderParts): DirectReads {
+  return new DirectReads({
+    remote: session,
+    connect: (address, signal) => wires.connect(process, addressOf(address).port, "Blocks", signal),
+    memory: { allocate: (lengthBytes) => new Uint8Array(lengthBytes), release: () => undefined },
+    clock,
+    logger,
+  });
+}
+
 export function simSender(parts: SimSenderParts): DirectWrites | null {
   const { plan, wires, process, session, clock, logger } = parts;
-  if (plan.packedRecordsMin === 0) return null;
+  if (plan.packedRecordsMin === 0 && plan.hasUsualSizes !== true) return null;
   const random = parts.random.fork(`segments of life ${process.life}`);
   const pack: typeof packSegment = async (pieces, options) => {
     await new Promise<void>((resolve) => process.after(random.exponential(packMeanUs), resolve));
@@ -53,6 +63,6 @@ export function simSender(parts: SimSenderParts): DirectWrites | null {
       clock,
       logger,
     },
-    { writeBytesMin: 1, groupBytesMin: plan.packedRecordsMin * plan.recordBytes },
+    plan.hasUsualSizes === true ? undefined : { writeBytesMin: 1, groupBytesMin: plan.packedRecordsMin * plan.recordBytes },
   );
 }
