@@ -58,7 +58,19 @@ export { shownName } from "./shown-name.ts";
 export { syncPath } from "./sync-path.ts";
 export { jsonLogger, logLevels, systemClock, systemRandom, writeToStderr } from "./system.ts";
 export type { LogLevel } from "./system.ts";
-export { isLeaseToWrite, isSlotKey, leaseStrength, lockEndMax, posixLockEndMax, slotOfKey } from "./lease.ts";
+export {
+  firstNameKey,
+  isLeaseToWrite,
+  isNameKey,
+  isSlotKey,
+  leaseStrength,
+  lockEndMax,
+  modeAllows,
+  modeLeft,
+  nameKeyCount,
+  posixLockEndMax,
+  slotOfKey,
+} from "./lease.ts";
 export type {
   FileLock,
   GrantedLease,

@@ -4,8 +4,12 @@
 import { shardKeyCount } from "./brand.ts";
 import type { InodeNumber } from "./brand.ts";
 
-/** `none` only where a lease is given back. */
-export type LeaseMode = "none" | "read" | "write";
+/**
+ * `none` only where a lease is given back. `shared` is for single inodes: many mounts make changes
+ * that commute, so the record of each one lags. It excludes `read` and `write`, also of the same
+ * mount. So a record that lags is dropped before it could count as exact.
+ */
+export type LeaseMode = "none" | "read" | "shared" | "write";
 
 /**
  * The lease that a fetched record comes with. `held`: the mount has one, and no command of it that
@@ -20,9 +24,23 @@ export function isLeaseToWrite(lease: RecordLease): boolean {
 
 export type HeldMode = Exclude<LeaseMode, "none">;
 
-export const leaseStrength: Readonly<Record<LeaseMode, number>> = { none: 0, read: 1, write: 2 };
+/** For what a holder must give up. A stronger lease need not allow more: see `modeAllows`. */
+export const leaseStrength: Readonly<Record<LeaseMode, number>> = { none: 0, read: 1, shared: 2, write: 3 };
 
-/** What a lease covers: all inodes of a slot (below 65,536), or the inode with this number. */
+export function modeAllows(held: LeaseMode, wanted: LeaseMode): boolean {
+  return held === "write" || held === wanted || wanted === "none";
+}
+
+/** What remains of a lease whose holder may keep `kept` at most. */
+export function modeLeft(held: LeaseMode, kept: LeaseMode): LeaseMode {
+  if (modeAllows(kept, held)) return held;
+  return held === "write" && kept === "read" ? "read" : "none";
+}
+
+/**
+ * What a lease covers: all inodes of a slot (below 65,536), the inode with this number, or a name
+ * in a shared directory.
+ */
 export type LeaseKey = number;
 
 export function isSlotKey(key: LeaseKey): boolean {
@@ -31,6 +49,17 @@ export function isSlotKey(key: LeaseKey): boolean {
 
 export function slotOfKey(key: LeaseKey): number {
   return key % shardKeyCount;
+}
+
+/**
+ * So many counts of each slot stand for names. After 68 billion inodes some have these numbers too.
+ * They then share a lease with a name, so only speed may depend on `isNameKey`.
+ */
+export const nameKeyCount: number = 2 ** 28;
+export const firstNameKey: number = 2 ** 36 * shardKeyCount;
+
+export function isNameKey(key: LeaseKey): boolean {
+  return key >= firstNameKey && key < firstNameKey + nameKeyCount * shardKeyCount;
 }
 
 export interface Lease {

@@ -7,8 +7,8 @@
  *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin | end | owner u64 as 16 hex digits | pid v |
  *     file    | kind u8 | ino v |
  *
- * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write. Bit 3 marks an urgent request. Bits 4 and 5
- * are the kind of a recall: 1 split, 2 unused. Sessions of version 12 use the mode only.
+ * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write, 3 shared. Bit 3 marks an urgent request. Bits
+ * 4 and 5 are the kind of a recall: 1 split, 2 unused. Sessions of version 12 use the mode only.
  *
  * With bit 7 of the action, begin and end are two varints each: the high 32 bits, and the low ones.
  * Version 12 sends one varint for each, and 2^53 - 1 is its end of any file.
@@ -41,7 +41,7 @@ export interface LockMessage extends FileLock {
 
 export type LockedFile = Pick<FileLock, "ino" | "kind">;
 
-const modes: readonly LeaseMode[] = ["none", "read", "write"];
+const modes: readonly LeaseMode[] = ["none", "read", "write", "shared"];
 const modeMask = 3;
 const inodeFlag = 4;
 const urgentFlag = 8;
@@ -76,6 +76,7 @@ export function readLease(reader: ByteReader): WantedLease & Recall {
   const key = (bits & inodeFlag) === 0 ? slot : reader.varint() * shardKeyCount + slot;
   if (!Number.isSafeInteger(key)) throw new CfsError("CORRUPT", `session message with a lease on inode ${key}`);
   const lease = { key, mode: pick(modes, bits & modeMask, "lease mode"), number: reader.varint() };
+  if (lease.mode === "shared" && isSlotKey(key)) throw new CfsError("CORRUPT", `session message with a shared lease on slot ${key}`);
   const kind = pick(recallKinds, bits >>> recallKindShift, "kind of recall");
   if (kind !== null) return { ...lease, kind };
   return (bits & urgentFlag) === 0 ? lease : { ...lease, isUrgent: true };

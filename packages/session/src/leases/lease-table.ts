@@ -12,7 +12,7 @@
  *     answer before it can release the lease.
  *  3. An urgent request never waits for a request for the whole slot.
  */
-import { isSlotKey, leaseStrength, shardKeyCount, slotOfKey } from "@cfs/core";
+import { isNameKey, isSlotKey, modeLeft, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
 import { Reaches } from "./reach.ts";
 import { SlotLeases } from "./slot-leases.ts";
@@ -84,7 +84,7 @@ export class LeaseTable {
   request(session: ClientId, lease: WantedLease, granted: (leases: readonly GrantedLease[]) => void): () => void {
     const wanted = this.#wanted(session, lease);
     const slot = this.#slot(wanted.key);
-    const widens = this.#noteSweep(slot, wanted);
+    const widens = wanted.mode !== "shared" && !isNameKey(wanted.key) && this.#noteSweep(slot, wanted);
     const grant = (one: GrantedLease): void => granted(widens && !isSlotKey(one.key) ? [one, ...this.#widen(slot, session)] : [one]);
     const taken = this.tryTake(session, wanted.key, wanted.mode);
     if (taken !== null) {
@@ -159,7 +159,7 @@ export class LeaseTable {
     const slot = this.#slots.get(slotOfKey(key));
     const held = slot?.leases.get(session, key);
     if (slot === undefined || held === undefined || number < held.number) return;
-    this.#set(slot, session, leaseStrength[mode] < leaseStrength[held.mode] ? { ...held, mode } : held);
+    this.#set(slot, session, { ...held, mode: modeLeft(held.mode, mode) });
     this.#pump(slot);
   }
 
@@ -204,7 +204,7 @@ export class LeaseTable {
   /** What the session may do with the slot or the inode. */
   held(session: ClientId, key: LeaseKey): LeaseMode {
     const leases = this.#slots.get(slotOfKey(key))?.leases;
-    return (leases?.covering(session, key, "write") ?? leases?.covering(session, key, "read"))?.mode ?? "none";
+    return (leases?.covering(session, key, "write") ?? leases?.covering(session, key, "read") ?? leases?.get(session, key))?.mode ?? "none";
   }
 
   /** Who waits for whom, and for what. */
@@ -251,7 +251,8 @@ export class LeaseTable {
 
   #wanted(session: ClientId, { key, mode, isUrgent }: WantedLease): Wanted {
     const own = this.knowsInodes(session) ? key : slotOfKey(key);
-    return { session, key: own, mode: mode === "write" ? "write" : "read", isUrgent: isUrgent === true };
+    const least = mode === "shared" && isSlotKey(own) ? "write" : mode;
+    return { session, key: own, mode: least === "none" ? "read" : least, isUrgent: isUrgent === true };
   }
 
   /** Asks others to make way for a sweep. True: the reply should bring more leases along. */
@@ -266,7 +267,8 @@ export class LeaseTable {
     slot.sweeps.set(session, sweep);
     const step = sweep.note(key, mode, foreignCount, this.nowMs());
     for (const other of step === "clear" ? leases.inTheWay(session, slot.number, mode) : [])
-      if (this.knowsInodes(other)) this.onRecall(other, { key: slot.number, mode: leftBy(mode), number: 0, kind: "unused" });
+      if (other !== session && this.knowsInodes(other))
+        this.onRecall(other, { key: slot.number, mode: leftBy(mode), number: 0, kind: "unused" });
     if (step === "none" || mode === "read") return false;
     // Only its leases on inodes show which ones the session may want next.
     const whole = leases.get(session, slot.number);
@@ -304,13 +306,15 @@ export class LeaseTable {
    */
   #recall({ leases }: Slot, { session, key, mode }: Wanted): void {
     for (const other of this.reaches.isConfined(session) ? leases.inTheWay(session, key, mode) : leases.overlapping(session, key, mode))
-      for (const recall of leases.recalls(other, key, leftBy(mode), this.knowsInodes(other))) this.onRecall(other, recall);
+      if (other === session && isSlotKey(key)) for (const recall of leases.recallsOfShared(session)) this.onRecall(session, recall);
+      else for (const recall of leases.recalls(other, key, leftBy(mode), this.knowsInodes(other))) this.onRecall(other, recall);
   }
 
   /** The whole slot, unless others have split it or would have to do so. */
   #grant(slot: Slot, wanted: Wanted): GrantedLease {
     const { session, key, mode } = wanted;
     if (!this.reaches.isEmpty) this.#recall(slot, wanted);
+    if (mode === "shared" || slot.leases.hasShared) return this.#number(slot, session, { key, mode });
     const allows = (whole: HeldMode): boolean =>
       slot.leases.inTheWay(session, slot.number, whole).length === 0 &&
       slot.queue.every(

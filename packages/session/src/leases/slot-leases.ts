@@ -4,8 +4,9 @@
  * Two leases of different sessions conflict if they cover a common inode and one of them is to
  * write, and both sessions can use it (reach.ts).
  * The leases of one session are independent: the strongest that covers an inode counts.
+ * A shared lease also conflicts with one to read, and with both other modes of its own session.
  */
-import { isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
+import { isSlotKey, leaseStrength, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, LeaseKey, LeaseMode, Recall } from "@cfs/core";
 import type { Reaches } from "./reach.ts";
 
@@ -20,8 +21,9 @@ interface Held {
 interface Holder {
   /** Never empty. */
   readonly leases: Map<LeaseKey, Held>;
-  /** How many of them are to write. */
+  /** How many of them are to write, and how many are shared. */
   writeCount: number;
+  sharedCount: number;
   /** No lease has a stronger `askedMode`. So a wait for the slot need not look at each again. */
   askedMode: LeaseMode;
 }
@@ -30,6 +32,9 @@ export class SlotLeases {
   readonly #slot: number;
   readonly #reaches: Reaches;
   readonly #holders: Map<ClientId, Holder> = new Map();
+  /** Who has a lease on exactly this key. A grant must not cost more with each mount in the slot. */
+  readonly #byKey: Map<LeaseKey, ClientId | Set<ClientId>> = new Map();
+  #sharedCount = 0;
 
   constructor(slot: number, reaches: Reaches) {
     this.#slot = slot;
@@ -38,6 +43,16 @@ export class SlotLeases {
 
   get isEmpty(): boolean {
     return this.#holders.size === 0;
+  }
+
+  get hasShared(): boolean {
+    return this.#sharedCount > 0;
+  }
+
+  /** The sessions with a lease on exactly this key. */
+  holdersOf(key: LeaseKey): Iterable<ClientId> {
+    const holders = this.#byKey.get(key) ?? [];
+    return typeof holders === "string" ? [holders] : holders;
   }
 
   get sessions(): Iterable<ClientId> {
@@ -60,7 +75,7 @@ export class SlotLeases {
   /** A lease of the session that allows `mode` for the key. */
   covering(session: ClientId, key: LeaseKey, mode: HeldMode): GrantedLease | null {
     for (const lease of [this.get(session, slotOfKey(key)), this.get(session, key)])
-      if (lease !== undefined && leaseStrength[lease.mode] >= leaseStrength[mode]) return lease;
+      if (lease !== undefined && modeAllows(lease.mode, mode)) return lease;
     return null;
   }
 
@@ -72,30 +87,44 @@ export class SlotLeases {
     return count;
   }
 
-  /** The other sessions whose leases conflict with this one. */
+  /** The sessions whose leases conflict with this one. */
   inTheWay(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
     const others = this.overlapping(session, key, mode);
-    return this.#reaches.isEmpty ? others : others.filter((other) => this.#reaches.waitsFor(session, other, key));
+    return this.#reaches.isEmpty ? others : others.filter((other) => other === session || this.#reaches.waitsFor(session, other, key));
   }
 
   /** Also those that the session need not wait for. */
   overlapping(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
     const others: ClientId[] = [];
-    for (const [other, { writeCount }] of this.#holders) {
-      if (other === session) continue;
-      const conflicts = isSlotKey(key)
-        ? mode === "write" || writeCount > 0
-        : this.covering(other, key, mode === "write" ? "read" : "write") !== null;
-      if (conflicts) others.push(other);
+    if (isSlotKey(key)) {
+      for (const [other, { writeCount, sharedCount }] of this.#holders)
+        if (sharedCount > 0 || (other !== session && (mode === "write" || writeCount > 0))) others.push(other);
+      return others;
     }
+    const isAgainst = (other: ClientId, at: LeaseKey): boolean => this.#conflicts(session, mode, other, this.get(other, at)?.mode);
+    for (const other of this.holdersOf(this.#slot)) if (isAgainst(other, this.#slot)) others.push(other);
+    for (const other of this.holdersOf(key)) if (isAgainst(other, key) && !isAgainst(other, this.#slot)) others.push(other);
     return others;
+  }
+
+  #conflicts(session: ClientId, wanted: HeldMode, holder: ClientId, held: LeaseMode | undefined): boolean {
+    if (held === undefined) return false;
+    if (holder === session) return (held === "shared") !== (wanted === "shared");
+    if (held !== wanted || held === "write") return true;
+    // The key of a name does not show its tree, so nobody outside waits for the names of a tenant.
+    return held === "shared" && this.#reaches.isConfined(holder) !== this.#reaches.isConfined(session);
   }
 
   /** Takes the place of the lease on the same key, which counts as not recalled from then on. */
   set(session: ClientId, lease: GrantedLease): void {
-    const holder: Holder = this.#holders.get(session) ?? { leases: new Map(), writeCount: 0, askedMode: "none" };
+    const holder: Holder = this.#holders.get(session) ?? { leases: new Map(), writeCount: 0, sharedCount: 0, askedMode: "none" };
     const before = holder.leases.get(lease.key);
     holder.writeCount += Number(lease.mode === "write") - Number(before?.lease.mode === "write");
+    const moreShared = Number(lease.mode === "shared") - Number(before?.lease.mode === "shared");
+    holder.sharedCount += moreShared;
+    this.#sharedCount += moreShared;
+    if (lease.mode === "none") this.#unlist(session, lease.key);
+    else if (before === undefined) this.#list(session, lease.key);
     if (leaseStrength[lease.mode] > leaseStrength[holder.askedMode]) holder.askedMode = lease.mode;
     if (lease.mode === "none") holder.leases.delete(lease.key);
     else holder.leases.set(lease.key, { lease, askedMode: lease.mode, isAskedToSplit: false });
@@ -104,7 +133,28 @@ export class SlotLeases {
   }
 
   drop(session: ClientId): void {
+    const holder = this.#holders.get(session);
+    for (const key of holder?.leases.keys() ?? []) this.#unlist(session, key);
+    this.#sharedCount -= holder?.sharedCount ?? 0;
     this.#holders.delete(session);
+  }
+
+  #list(session: ClientId, key: LeaseKey): void {
+    const holders = this.#byKey.get(key);
+    if (holders instanceof Set) holders.add(session);
+    else this.#byKey.set(key, holders === undefined ? session : new Set([holders, session]));
+  }
+
+  #unlist(session: ClientId, key: LeaseKey): void {
+    const holders = this.#byKey.get(key);
+    if (holders instanceof Set ? holders.delete(session) && holders.size === 0 : holders === session) this.#byKey.delete(key);
+  }
+
+  /** What the session must give back before it can have the whole slot. */
+  recallsOfShared(session: ClientId): Recall[] {
+    return [...(this.#holders.get(session)?.leases.values() ?? [])].flatMap((held) =>
+      held.lease.mode === "shared" ? ask(held, "none") : [],
+    );
   }
 
   /**
@@ -133,6 +183,6 @@ export class SlotLeases {
 
 function ask(held: Held | undefined, mode: LeaseMode): Recall[] {
   if (held === undefined || leaseStrength[held.askedMode] <= leaseStrength[mode]) return [];
-  held.askedMode = mode;
-  return [{ ...held.lease, mode }];
+  held.askedMode = modeLeft(held.lease.mode, mode);
+  return [{ ...held.lease, mode: held.askedMode }];
 }

@@ -6,7 +6,7 @@
  * (`expect`). Until then nobody else gets anything in that shard.
  * docs/internals/leases.md has the rules.
  */
-import { CfsError, shardKeyCount, slotOfKey } from "@cfs/core";
+import { CfsError, modeAllows, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
@@ -211,7 +211,7 @@ export class Sharing {
 
   /** Whether the session may read the inode already. */
   mayRead(client: ClientId, ino: InodeNumber): boolean {
-    return this.leases.held(client, ino) !== "none" && this.hears(client, ino);
+    return modeAllows(this.leases.held(client, ino), "read") && this.hears(client, ino);
   }
 
   /**
@@ -332,7 +332,14 @@ export class Sharing {
   /** Requests that wait. The oldest `countMax` are among them. */
   waits(nowMs: number, countMax: number): SharingWait[] {
     const forLeases = this.leases.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
-      return { waiter, holders, kind: "lease", mode, key: ino === 0 ? key : ino, waitedMs: nowMs - sinceMs };
+      return {
+        waiter,
+        holders,
+        kind: "lease",
+        mode: mode === "read" ? mode : "write",
+        key: ino === 0 ? key : ino,
+        waitedMs: nowMs - sinceMs,
+      };
     });
     return [...forLeases, ...this.lockWaits.list(nowMs, countMax)];
   }

@@ -4,7 +4,7 @@
  * An operation pins keys in one order, by slot and then by inode. So operations of two mounts never
  * wait for each other in a circle.
  */
-import { ChurnMap, isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
+import { ChurnMap, isSlotKey, modeAllows, slotOfKey } from "@cfs/core";
 import type { HeldMode, LeaseKey } from "@cfs/core";
 
 /**
@@ -28,11 +28,12 @@ export class Operation {
   need(ino: LeaseKey, mode: HeldMode): LeaseKey {
     const slot = slotOfKey(ino);
     const key = this.needs.has(slot) ? slot : ino;
-    if (leaseStrength[this.needs.get(key) ?? "none"] < leaseStrength[mode]) this.needs.set(key, mode);
+    const before = this.needs.get(key) ?? "none";
+    if (!modeAllows(before, mode)) this.needs.set(key, before === "none" ? mode : "write");
     const inSlot = [...this.needs].filter(([other]) => slotOfKey(other) === slot);
     if (key !== slot && inSlot.length <= inodesPerSlotMax) return key;
     for (const [other] of inSlot) this.needs.delete(other);
-    this.needs.set(slot, inSlot.some(([, wanted]) => wanted === "write") ? "write" : "read");
+    this.needs.set(slot, inSlot.some(([, wanted]) => wanted !== "read") ? "write" : "read");
     return slot;
   }
 

@@ -151,7 +151,7 @@ export class Attempts {
    * for, or that somebody else was faster than.
    */
   #comesAlong({ missing, mode, ino }: NotLeased, { pinned }: Operation, attempt: number): boolean {
-    const isFetched = !isSlotKey(ino) && (mode === "read" || missing.kind !== "xattr");
+    const isFetched = !isSlotKey(ino) && mode !== "shared" && (mode === "read" || missing.kind !== "xattr");
     return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
   }
 
@@ -191,7 +191,7 @@ function reasonToWait(reason: unknown): Reason {
 }
 
 function toChange(reason: Reason): Reason {
-  if (!(reason instanceof NotLeased)) return reason;
+  if (!(reason instanceof NotLeased) || reason.mode === "shared") return reason;
   const changed = new NotLeased("write", reason.missing);
   changed.holdsPages = reason.holdsPages;
   return changed;

@@ -4,7 +4,7 @@
  * Replies can come in another order than their leases were granted, and even after the lease was
  * given back. The numbers show which grants are old.
  */
-import { isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
+import { isSlotKey, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
 import type { GrantedLease, Lease, LeaseKey, LeaseMode } from "@cfs/core";
 import { SlotIndex } from "./slot-index.ts";
 
@@ -43,9 +43,9 @@ export class HeldLeases {
   /** A lease that allows `mode` for the key. That on the slot comes first. */
   covering(key: LeaseKey, mode: LeaseMode): HeldLease | undefined {
     const whole = this.#slots.get(slotOfKey(key));
-    if (whole !== undefined && (mode !== "write" || whole.mode === "write")) return whole;
+    if (whole !== undefined && modeAllows(whole.mode, mode)) return whole;
     const own = this.#inodes.get(key);
-    return mode !== "write" || own?.mode === "write" ? own : undefined;
+    return own !== undefined && modeAllows(own.mode, mode) ? own : undefined;
   }
 
   /** The same object only while the lease to write has had no break. */
@@ -90,7 +90,7 @@ export class HeldLeases {
   reduce(key: LeaseKey, mode: LeaseMode): GrantedLease {
     const held = this.get(key);
     const released = { key, mode, number: held?.number ?? 0 };
-    if (held !== undefined && leaseStrength[mode] < leaseStrength[held.mode]) held.mode = mode;
+    if (held !== undefined) held.mode = modeLeft(held.mode, mode);
     if (mode !== "none") return released;
     this.#mapOf(key).delete(key);
     this.#index.delete(key);

@@ -99,6 +99,22 @@ export class Leases {
     return this.#recalls.isEmpty || this.#mayGoOn(key, isChange);
   }
 
+  /** The same for a shared lease. `allows` and `isHeld` are false under one. */
+  allowsShared(key: LeaseKey): boolean {
+    if (!this.isShared(key)) return false;
+    this.#turns.use(key);
+    return this.#recalls.isEmpty || this.#mayGoOn(key, true);
+  }
+
+  isShared(key: LeaseKey): boolean {
+    return this.#held.get(key)?.mode === "shared";
+  }
+
+  /** As `isTrueSince`, for what a shared lease proves. */
+  isSharedSince(ino: InodeNumber, asked: number): boolean {
+    return this.isShared(ino) && this.#history.isUnbrokenSince(ino, asked);
+  }
+
   #mayGoOn(key: LeaseKey, isChange: boolean): boolean {
     if (this.#isForPages || this.#running?.hasPinned(key) === true) return true;
     return this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);

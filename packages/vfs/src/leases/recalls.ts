@@ -147,7 +147,7 @@ export class Recalls {
     const { held, pins } = this.#state;
     for (const key of held.inodesIn(slot)) {
       const isMore = leaseStrength[held.get(key)?.mode ?? "none"] > leaseStrength[mode];
-      if (isMore && !this.#parts.isOpen(key) && !pins.has(key)) this.#begin(key, mode, false);
+      if (isMore && held.get(key)?.mode !== "shared" && !this.#parts.isOpen(key) && !pins.has(key)) this.#begin(key, mode, false);
     }
   }
 
@@ -181,6 +181,7 @@ export class Recalls {
     const recall = this.#pending.get(key);
     if (recall === undefined || recall.isUnderWay || this.#state.pins.overlap(key)) return;
     recall.isUnderWay = true;
+    if (this.#state.held.get(key)?.mode === "shared") recall.mode = "none";
     if (recall.mode === "none" && recall.isWanted) this.#state.history.contest(key);
     const release = (): void => {
       if (this.#pending.get(key) === recall) this.#release(key, recall.mode, recall.isWanted);

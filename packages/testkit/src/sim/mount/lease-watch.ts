@@ -97,5 +97,5 @@ export class LeaseWatch {
 
 /** Both are in one slot. */
 function conflict(one: Lease, other: Lease): boolean {
-  return (one.mode === "write" || other.mode === "write") && (one.key === other.key || isSlotKey(one.key) || isSlotKey(other.key));
+  return (one.mode === "write" || other.mode !== one.mode) && (one.key === other.key || isSlotKey(one.key) || isSlotKey(other.key));
 }
