@@ -96,6 +96,8 @@ export interface ReleaseDetails {
   readonly kept: readonly GrantedLease[];
   /** No command on its way uses what is given back, so the release need not wait for any. */
   readonly isAhead: boolean;
+  /** More leases of the same slot that go back. None covers an open file. Needs `sharesWork`. */
+  readonly along?: readonly GrantedLease[];
 }
 
 export interface FileLock {

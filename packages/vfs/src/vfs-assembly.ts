@@ -81,6 +81,7 @@ export abstract class VfsAssembly {
     const leases: Leases = (this.leases = new Leases({
       ...givingBack(clock, options.pageBytes, () => this.forgetting),
       take: (wanted) => remote.takeLeases(wanted),
+      sendHeldBack: () => this.content.directoryAtimes.sendAll(),
       isDark: (key) => remote.dark?.has(key) === true,
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),

@@ -144,16 +144,18 @@ export class Lanes {
   }
 
   /** It passes no claim, and no close of a file that it names as open. */
-  release(lease: GrantedLease, openFiles: readonly InodeNumber[], { kept, isAhead }: ReleaseDetails): void {
+  release(lease: GrantedLease, openFiles: readonly InodeNumber[], details: ReleaseDetails): void {
     const lane = this.#claiming(lease.key);
     if (lane === null) return;
+    const { kept, isAhead, along = [] } = details;
+    const keys = [lease, ...along].map(({ key }) => key);
     const passesClose = openFiles.length > 0 && lane.openCloses.length + this.#heldCloses > 0;
     const isShort = kept.length + openFiles.length <= listLengthMax;
-    if (isAhead && isShort && !passesClose && lane.openClaims === 0 && lane.releases.mayPass(lease.key))
-      return lane.frames.sendAhead(frameOf({ type: "release", lease, openFiles, details: { kept, isAhead } }));
+    if (isAhead && isShort && !passesClose && lane.openClaims === 0 && keys.every((key) => lane.releases.mayPass(key)))
+      return lane.frames.sendAhead(frameOf({ type: "release", lease, openFiles, details }));
     for (let at = 0; at < kept.length; at += listLengthMax) this.keep(kept.slice(at, at + listLengthMax));
-    lane.releases.sentInOrder(lease.key);
-    this.send(lane, { type: "release", lease, openFiles, details: { kept: [], isAhead: false } }, "all");
+    lane.releases.sentInOrder(keys);
+    this.send(lane, { type: "release", lease, openFiles, details: { ...details, kept: [], isAhead: false } }, "all");
   }
 
   /** Answers a flush when `ready` has resolved and all commands up to then are durable. */

@@ -9,7 +9,7 @@ import type { LeaseKey } from "@cfs/core";
 
 export class PassingReleases {
   /** The releases that one server has not confirmed, in their order. */
-  readonly #unconfirmed: Fifo<LeaseKey> = new Fifo();
+  readonly #unconfirmed: Fifo<readonly LeaseKey[]> = new Fifo();
   readonly #countByKey: Map<LeaseKey, number> = new Map();
   readonly #countBySlot: Map<number, number> = new Map();
 
@@ -17,14 +17,13 @@ export class PassingReleases {
     return isSlotKey(key) ? !this.#countBySlot.has(key) : !this.#countByKey.has(key) && !this.#countByKey.has(slotOfKey(key));
   }
 
-  sentInOrder(key: LeaseKey): void {
-    this.#unconfirmed.push(key);
-    this.#count(key, 1);
+  sentInOrder(keys: readonly LeaseKey[]): void {
+    this.#unconfirmed.push(keys);
+    for (const key of keys) this.#count(key, 1);
   }
 
   confirm(): void {
-    const key = this.#unconfirmed.shift();
-    if (key !== undefined) this.#count(key, -1);
+    for (const key of this.#unconfirmed.shift() ?? []) this.#count(key, -1);
   }
 
   #count(key: LeaseKey, change: number): void {

@@ -3,7 +3,7 @@
  *
  *     lease   | slot u16 | bits u8 | count of the inode v, only with bit 2 | number v |
  *     leases  | count v | lease … |
- *     details | is ahead u8 | leases |
+ *     details | is ahead u8 | kept leases | leases that go back too, only if there are some |
  *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin | end | owner u64 as 16 hex digits | pid v |
  *     file    | kind u8 | ino v |
  *
@@ -93,12 +93,15 @@ export function readLeases(reader: ByteReader): (WantedLease & GrantedLease)[] {
 }
 
 export function writeReleaseDetails(writer: ByteWriter, details: ReleaseDetails | undefined): ByteWriter {
-  return details === undefined ? writer : writeLeases(writer.u8(details.isAhead ? 1 : 0), details.kept);
+  if (details === undefined) return writer;
+  writeLeases(writer.u8(details.isAhead ? 1 : 0), details.kept);
+  return details.along === undefined ? writer : writeLeases(writer, details.along);
 }
 
 /** They end their message. A session of version 12 sends none. */
 export function readReleaseDetails(reader: ByteReader): { readonly details?: ReleaseDetails } {
-  return reader.remaining === 0 ? {} : { details: { isAhead: reader.u8() === 1, kept: readLeases(reader) } };
+  if (reader.remaining === 0) return {};
+  return { details: { isAhead: reader.u8() === 1, kept: readLeases(reader), ...(reader.remaining > 0 && { along: readLeases(reader) }) } };
 }
 
 export function readInodes(reader: ByteReader): InodeNumber[] {

@@ -111,7 +111,7 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
     type: fc.constant("release" as const),
     lease,
     openFiles: fc.array(ino),
-    details: fc.record({ isAhead: fc.boolean(), kept: fc.array(lease) }),
+    details: fc.record({ isAhead: fc.boolean(), kept: fc.array(lease), along: fc.array(lease) }, { requiredKeys: ["isAhead", "kept"] }),
   }),
   fc.record({ type: fc.constant("keep" as const), leases: fc.array(lease) }),
   fc.record({ type: fc.constant("closed" as const), ino }),

@@ -153,13 +153,15 @@ export class LeaseTable {
 
   /**
    * The session gives the lease with this number back, but for what its mode says. An older one
-   * than it has means nothing.
+   * than it has means nothing, and neither does one of `along` that lies in another slot.
    */
-  release(session: ClientId, { key, mode, number }: GrantedLease): void {
-    const slot = this.#slots.get(slotOfKey(key));
-    const held = slot?.leases.get(session, key);
-    if (slot === undefined || held === undefined || number < held.number) return;
-    this.#set(slot, session, { ...held, mode: modeLeft(held.mode, mode) });
+  release(session: ClientId, lease: GrantedLease, along: readonly GrantedLease[] = []): void {
+    const slot = this.#slots.get(slotOfKey(lease.key));
+    if (slot === undefined) return;
+    for (const { key, mode, number } of [lease, ...along]) {
+      const held = slot.leases.get(session, key);
+      if (held !== undefined && number >= held.number) this.#set(slot, session, { ...held, mode: modeLeft(held.mode, mode) });
+    }
     this.#pump(slot);
   }
 

@@ -260,7 +260,7 @@ export class Sharing {
   release(client: ClientId, { lease, openFiles, details }: ClientMessage & { readonly type: "release" }): void {
     for (const ino of openFiles) this.#noteOpen(client, ino);
     this.leases.keep(client, details?.kept ?? []);
-    this.leases.release(client, lease);
+    this.leases.release(client, lease, details?.along);
   }
 
   #noteOpen(client: ClientId, ino: InodeNumber): void {

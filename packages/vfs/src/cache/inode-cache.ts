@@ -180,6 +180,10 @@ export class InodeCache {
     this.#evict(entry);
   }
 
+  countIn(slot: number): number {
+    return this.#slots.countIn(slot);
+  }
+
   inSlot(slot: number): InodeNumber[] {
     return this.#slots.in(slot);
   }

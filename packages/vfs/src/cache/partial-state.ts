@@ -280,6 +280,10 @@ export class PartialState implements State {
     this.#refuseBefore(Math.max(this.#inodes.settle(durableSeq), this.#names.settle(durableSeq), this.#xattrs.settle(durableSeq)));
   }
 
+  inodeCountIn(slot: number): number {
+    return this.#inodes.countIn(slot);
+  }
+
   /** The inodes of the slot of which something is cached. */
   inSlot(slot: number): InodeNumber[] {
     return [...new Set([this.#inodes, this.#names, this.#xattrs].flatMap((cache) => cache.inSlot(slot)))];

@@ -17,6 +17,10 @@ export interface HeldLease {
   isTrusted: boolean;
   /** This mount has made a change under this lease. */
   isChanged: boolean;
+  /** `HeldLeases.useCount` at its last use; 0 before the first. */
+  usedAt: number;
+  /** This mount has had it before, and needs it again. */
+  isRegained: boolean;
   tenure?: object | undefined;
 }
 
@@ -30,6 +34,8 @@ export class HeldLeases {
   readonly #index: SlotIndex<LeaseKey> = new SlotIndex();
   /** By slot: the highest number of a lease in it that was given back. */
   readonly #releasedNumbers: Map<number, number> = new Map();
+  /** Orders the uses of leases, at less cost than a clock. */
+  useCount = 0;
 
   get inodeCount(): number {
     return this.#inodes.size;
@@ -58,6 +64,15 @@ export class HeldLeases {
     return this.#index.in(slot);
   }
 
+  countIn(slot: number): number {
+    return this.#index.countIn(slot);
+  }
+
+  *all(): Generator<[LeaseKey, HeldLease]> {
+    yield* this.#slots;
+    yield* this.#inodes;
+  }
+
   oldestInodes(): IterableIterator<LeaseKey> {
     return this.#inodes.keys();
   }
@@ -78,7 +93,7 @@ export class HeldLeases {
   }
 
   set({ key, mode, number }: GrantedLease): HeldLease {
-    const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false };
+    const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false, usedAt: 0, isRegained: false };
     if (held.mode !== mode) held.tenure = undefined;
     [held.mode, held.number] = [mode, number];
     this.#mapOf(key).set(key, held);

@@ -20,6 +20,8 @@ interface Past {
   releasedAt: number;
   contestedUntilMs: number;
   writerUntilMs: number;
+  /** Another mount has waited for it. */
+  wasWanted: boolean;
 }
 
 export class LeaseHistory {
@@ -37,12 +39,13 @@ export class LeaseHistory {
 
   /** Another mount wants the key. */
   contest(key: LeaseKey): void {
-    this.#touch(key).contestedUntilMs = this.#clock.monotonicMs() + contestedMs;
+    const past = this.#touch(key);
+    [past.contestedUntilMs, past.wasWanted] = [this.#clock.monotonicMs() + contestedMs, true];
   }
 
-  /** Another mount reads the key from now on. */
-  shared(key: LeaseKey): void {
-    this.#touch(key);
+  /** Another mount may read the key from now on. */
+  shared(key: LeaseKey, isWanted: boolean): void {
+    this.#touch(key).wasWanted ||= isWanted;
   }
 
   released(key: LeaseKey, wasChanged: boolean): void {
@@ -68,6 +71,10 @@ export class LeaseHistory {
     return (isSlotKey(key) ? this.#slots : this.#inodes).has(key);
   }
 
+  wasWanted(ino: LeaseKey): boolean {
+    return this.#inodes.get(ino)?.wasWanted === true;
+  }
+
   isUnbrokenSince(key: LeaseKey, releaseCount: number): boolean {
     return Math.max(this.#voidAt, this.#latest(key, "releasedAt")) <= releaseCount;
   }
@@ -76,7 +83,7 @@ export class LeaseHistory {
     return timeMs > 0 && this.#clock.monotonicMs() < timeMs;
   }
 
-  #latest(key: LeaseKey, field: keyof Past): number {
+  #latest(key: LeaseKey, field: Exclude<keyof Past, "wasWanted">): number {
     const ofSlot = this.#slots.get(slotOfKey(key));
     return ofSlot === undefined ? 0 : Math.max(ofSlot[field], this.#inodes.get(key)?.[field] ?? 0);
   }
@@ -84,7 +91,7 @@ export class LeaseHistory {
   #touch(key: LeaseKey): Past {
     if (!isSlotKey(key)) this.#touch(slotOfKey(key));
     const all = isSlotKey(key) ? this.#slots : this.#inodes;
-    const past = all.get(key) ?? { releasedAt: 0, contestedUntilMs: 0, writerUntilMs: 0 };
+    const past = all.get(key) ?? { releasedAt: 0, contestedUntilMs: 0, writerUntilMs: 0, wasWanted: false };
     all.delete(key);
     all.set(key, past);
     if (this.#inodes.size > inodesMax) this.#forgetOldest();

@@ -7,13 +7,15 @@
  * Invariant: once no lease covers an inode, nothing that is cached of it is used any more, here or
  * in the kernel.
  */
-import { isSlotKey, slotOfKey } from "@cfs/core";
+import { isNameKey, isSlotKey, slotOfKey } from "@cfs/core";
 import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import { compareKeys, Pins } from "../cache/pins.ts";
 import type { Operation } from "../cache/pins.ts";
 import type { Validity } from "../vfs.ts";
+import type { KeptMode } from "./early-returns.ts";
 import { HeldLeases } from "./held-leases.ts";
+import type { HeldLease } from "./held-leases.ts";
 import { LeaseHistory } from "./lease-history.ts";
 import type { Pages } from "./page-gate.ts";
 import { Recalls } from "./recalls.ts";
@@ -95,6 +97,7 @@ export class Leases {
     const held = this.#held.covering(key, isChange ? "write" : "read");
     if (held === undefined) return false;
     if (isChange) held.isChanged = true;
+    held.usedAt = ++this.#held.useCount;
     this.#turns.use(key);
     return this.#recalls.isEmpty || this.#mayGoOn(key, isChange);
   }
@@ -117,7 +120,9 @@ export class Leases {
 
   #mayGoOn(key: LeaseKey, isChange: boolean): boolean {
     if (this.#isForPages || this.#running?.hasPinned(key) === true) return true;
-    return this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);
+    const mayGoOn = this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);
+    if (!mayGoOn) this.#turns.conflicts(key);
+    return mayGoOn;
   }
 
   isHeld(ino: InodeNumber): boolean {
@@ -176,6 +181,12 @@ export class Leases {
     if (!this.isHeld(ino) || this.isRecalled(ino) || this.#recalls.isSplitting(slot) || this.isContested(ino)) return untrusted;
     for (const held of [this.#held.get(slot), this.#held.get(ino)]) if (held !== undefined) held.isTrusted = true;
     return trusted;
+  }
+
+  /** The same for a file. The kernel keeps nothing under a lease that is about to end. */
+  validityOfFile(ino: InodeNumber): Validity {
+    const { returns } = this.#recalls;
+    return returns.linger(ino) && returns.keptOf(ino) === "none" ? untrusted : this.validityOf(ino);
   }
 
   /** Other mounts change the inode too, or did a moment ago. */
@@ -339,8 +350,7 @@ export class Leases {
       const outcome = this.#held.grant(lease);
       if (outcome === "doubtful") this.#recalls.refuse(lease);
       if (outcome !== "taken" || before === lease.mode || !this.#history.has(lease.key)) continue;
-      const firstKind = lease.mode === "read" ? "reading" : "usual";
-      this.#turns.begin(lease.key, before === undefined ? firstKind : "upgrade");
+      this.#regained(lease, before !== undefined);
     }
     for (const { operation, key, mode, isPinned } of this.#waiting) {
       if (this.#held.covering(key, mode) === undefined || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;
@@ -349,6 +359,23 @@ export class Leases {
     }
     for (const lease of leases) this.#recalls.granted(lease);
     if (leases.some(({ key }) => !isSlotKey(key))) this.#recalls.limitInodes();
+  }
+
+  #regained({ key, mode }: Lease, isUpgrade: boolean): void {
+    const firstKind = mode === "read" ? "reading" : "usual";
+    (this.#held.get(key) as HeldLease).isRegained = true;
+    if (isSlotKey(key) || this.#history.wasWanted(key)) this.#turns.begin(key, isUpgrade ? "upgrade" : firstKind);
+    else if (!isNameKey(key)) this.#recalls.returns.regained(key);
+  }
+
+  /** See `Recalls.giveBack`. Not inside a step. */
+  giveBack(keys: readonly LeaseKey[], mode: KeptMode): void {
+    this.#recalls.giveBack(keys, mode);
+  }
+
+  /** A program has closed a handle of the file. */
+  closed(ino: InodeNumber): void {
+    this.#recalls.returns.closed(ino);
   }
 
   recall(recall: Recall): void {

@@ -1,32 +1,46 @@
 /**
- * Gives leases back: when the server recalls them, and when this mount has too many.
+ * Gives leases back: when the server recalls them, when others will want them next, and when this
+ * mount has too many.
  *
  * A recall waits for the end of the turn, then for the pins, and then until the kernel has
  * forgotten. From the end of the turn on, new operations wait for it. After each release the server
  * asks again for what it still needs, so a recall that comes too late for a release is dropped.
  */
-import { isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
+import { isNameKey, isSlotKey, leaseStrength, modeLeft, slicesOf, slotOfKey } from "@cfs/core";
 import type { Clock, GrantedLease, LeaseKey, LeaseMode, Recall, ReleaseDetails } from "@cfs/core";
 import type { Operation, Pins } from "../cache/pins.ts";
+import { EarlyReturns } from "./early-returns.ts";
+import type { EarlyReturnsParts, KeptMode } from "./early-returns.ts";
 import type { HeldLeases } from "./held-leases.ts";
 import type { LeaseHistory } from "./lease-history.ts";
 import { PageGate } from "./page-gate.ts";
 import { SlotSplits } from "./slot-splits.ts";
 import type { SlotSplitsParts } from "./slot-splits.ts";
+import { TreeSweeps } from "./tree-sweeps.ts";
+import type { TreeSweepsParts } from "./tree-sweeps.ts";
 import type { Turns } from "./turns.ts";
 
 /** What giving a lease back needs of the caches, the kernel and the server. */
-export interface GivingBack extends Pick<SlotSplitsParts, "contentsOf" | "knownToKernel" | "forgetClosed"> {
+export interface GivingBack
+  extends
+    Pick<SlotSplitsParts, "contentsOf" | "knownToKernel" | "forgetClosed">,
+    Pick<EarlyReturnsParts, "isInUse" | "hurry">,
+    Pick<TreeSweepsParts, "cachedCountIn"> {
   readonly clock: Clock;
   /** The kernel locks so many bytes of a file as one. */
   readonly pageBytes: number;
   readonly isOpen: (ino: LeaseKey) => boolean;
+  readonly openInodes: () => readonly LeaseKey[];
+  /** Submits the changes that this mount holds back under any lease. */
+  readonly sendHeldBack?: () => void;
   /** Has the kernel forget what may not be kept of the key. */
   readonly forget: (key: LeaseKey, keep: LeaseMode, gate: PageGate) => Promise<void>;
   /** Tells the server of leases on inodes that this mount is making. */
   readonly keep: (leases: readonly GrantedLease[]) => void;
   /** Drops what no lease covers any more, and notifies the server: ahead only if that is safe. */
   readonly release: (lease: GrantedLease, details: ReleaseDetails) => void;
+  /** The same for many leases that cover no open file. */
+  readonly releaseClosed: (leases: readonly GrantedLease[]) => void;
 }
 
 export interface RecallsState {
@@ -53,8 +67,12 @@ export interface PendingRecall {
 export const inodeLeasesMax = 32_768;
 /** Above the maximum so many leases go at once, because a release holds up later commands. */
 const trimmedCount = 2_048;
+/** So many leases go back together. */
+const batchCount = 1_024;
 
 export class Recalls {
+  readonly returns: EarlyReturns;
+  readonly #sweeps: TreeSweeps;
   readonly #parts: GivingBack;
   readonly #state: RecallsState;
   readonly #splits: SlotSplits;
@@ -65,6 +83,8 @@ export class Recalls {
   constructor(parts: GivingBack, state: RecallsState) {
     this.#parts = parts;
     this.#state = state;
+    this.returns = new EarlyReturns({ ...parts, held: state.held, giveBack: (keys, mode) => this.giveBack(keys, mode) });
+    this.#sweeps = new TreeSweeps({ ...parts, held: state.held });
     this.#splits = new SlotSplits({
       ...parts,
       held: state.held,
@@ -94,12 +114,69 @@ export class Recalls {
 
   recall(recall: Recall): void {
     const { key, mode, number, kind } = recall;
-    if (kind === "unused") return this.#giveUpUnused(key, mode);
+    const keptMode = mode === "read" ? mode : "none";
+    if (kind === "unused")
+      return this.giveBack(
+        this.#state.held.inodesIn(key).filter((one) => !isNameKey(one)),
+        keptMode,
+      );
     const held = this.#state.held.get(key);
     if (held === undefined && this.#state.held.mayBeReleased(recall)) return;
-    if (held === undefined || number > held.number) this.#early.set(key, [...(this.#early.get(key) ?? []), recall]);
-    else if (kind === "split") this.#splits.ask(key, mode);
-    else if (!this.#isInTurn(recall)) this.#begin(key, mode, true);
+    if (held === undefined || number > held.number) return void this.#early.set(key, [...(this.#early.get(key) ?? []), recall]);
+    if (kind !== "split" && this.#isInTurn(recall)) return;
+    const isNews = this.#isNews(key, keptMode);
+    // This release leaves last. So the reply that waits for it can bring the other leases along.
+    if (kind !== "split") this.#begin(key, mode, true);
+    this.returns.awaited(slotOfKey(key));
+    if (isNews) this.#anticipate(key, keptMode);
+    if (kind === "split" && this.#mustGiveUp(key, mode)) this.#splits.ask(key, mode);
+  }
+
+  /** A lease that mounts pass back and forth, or that is leaving, says nothing about the others. */
+  #isNews(key: LeaseKey, mode: KeptMode): boolean {
+    const { held, history } = this.#state;
+    if (isNameKey(key) || held.get(key)?.mode === "shared" || this.#pending.has(key) || !this.#mustGiveUp(key, mode)) return false;
+    return !this.#parts.isOpen(key) && !(mode === "read" ? history.wasWanted(key) : history.isContested(key));
+  }
+
+  #mustGiveUp(key: LeaseKey, mode: LeaseMode): boolean {
+    const own = this.#state.held.get(key)?.mode ?? "none";
+    return modeLeft(own, mode) !== own;
+  }
+
+  #anticipate(key: LeaseKey, mode: KeptMode): void {
+    const ofTree = this.#sweeps.recalled(key, mode);
+    if (ofTree.length > 0) this.#parts.sendHeldBack?.();
+    this.giveBack(ofTree, mode);
+    if (!isSlotKey(key)) this.returns.recalled(key, mode);
+  }
+
+  /** Gives leases back that nobody has asked for. What is open, pinned or shared stays. */
+  giveBack(keys: readonly LeaseKey[], mode: KeptMode): void {
+    const { held, pins } = this.#state;
+    const openSlots = new Set(keys.some(isSlotKey) ? this.#parts.openInodes().map(slotOfKey) : []);
+    const idle = keys.filter((key) => {
+      if (!this.#mustGiveUp(key, mode) || held.get(key)?.mode === "shared" || this.#pending.has(key)) return false;
+      return !pins.overlap(key) && !this.#parts.isOpen(key) && !openSlots.has(key) && !this.#splits.isUnderWay(slotOfKey(key));
+    });
+    for (const some of slicesOf(idle, batchCount)) this.#giveBackIdle(some, mode);
+  }
+
+  /** The pages of a closed file go when it is opened again, so the kernel waits for no lock. */
+  #giveBackIdle(keys: readonly LeaseKey[], mode: KeptMode): void {
+    const { knownToKernel, forgetClosed, releaseClosed } = this.#parts;
+    const release = (some: readonly LeaseKey[]): void => releaseClosed(some.map((key) => this.#reduce(key, mode, false)));
+    const trusted = mode === "none" ? keys.filter((key) => this.#state.held.get(key)?.isTrusted) : [];
+    if (trusted.length === 0) return release(keys);
+    const recall = { ...this.#newRecall(mode, false), isUnderWay: true };
+    for (const key of keys) this.#pending.set(key, recall);
+    const finish = (): void => {
+      const left = keys.filter((key) => this.#pending.get(key) === recall);
+      release(left);
+      for (const key of left) this.#end(key);
+    };
+    const slots = trusted.filter(isSlotKey);
+    forgetClosed([...trusted.filter((key) => !isSlotKey(key)), ...(slots.length > 0 ? knownToKernel(slots) : [])]).then(finish, finish);
   }
 
   granted({ key, number }: GrantedLease): void {
@@ -140,15 +217,8 @@ export class Recalls {
   clear(): void {
     this.#early.clear();
     this.#splits.clear();
+    this.returns.clear();
     for (const key of [...this.#pending.keys()]) this.#end(key);
-  }
-
-  #giveUpUnused(slot: number, mode: LeaseMode): void {
-    const { held, pins } = this.#state;
-    for (const key of held.inodesIn(slot)) {
-      const isMore = leaseStrength[held.get(key)?.mode ?? "none"] > leaseStrength[mode];
-      if (isMore && held.get(key)?.mode !== "shared" && !this.#parts.isOpen(key) && !pins.has(key)) this.#begin(key, mode, false);
-    }
   }
 
   /** True: the recall comes again when the turn of this mount has ended. */
@@ -162,14 +232,12 @@ export class Recalls {
     return true;
   }
 
+  #newRecall(mode: LeaseMode, isWanted: boolean): PendingRecall {
+    return { mode, isWanted, isUnderWay: false, gate: new PageGate(this.#parts.pageBytes), given: Promise.withResolvers() };
+  }
+
   #begin(key: LeaseKey, mode: LeaseMode, isWanted: boolean): void {
-    const recall = this.#pending.get(key) ?? {
-      mode,
-      isWanted,
-      isUnderWay: false,
-      gate: new PageGate(this.#parts.pageBytes),
-      given: Promise.withResolvers(),
-    };
+    const recall = this.#pending.get(key) ?? this.#newRecall(mode, isWanted);
     if (recall.isUnderWay) return;
     if (leaseStrength[mode] < leaseStrength[recall.mode]) recall.mode = mode;
     recall.isWanted ||= isWanted;
@@ -192,19 +260,27 @@ export class Recalls {
 
   #finishSplit(slot: number, mode: LeaseMode, kept: readonly GrantedLease[]): void {
     const { history, turns } = this.#state;
-    for (const { key } of kept) if (history.has(key)) turns.begin(key);
+    for (const { key } of kept.filter((lease) => history.wasWanted(lease.key))) {
+      turns.begin(key);
+      turns.use(key);
+    }
     this.#release(slot, mode, false, kept);
     this.limitInodes();
   }
 
   #release(key: LeaseKey, mode: LeaseMode, isWanted: boolean, kept: readonly GrantedLease[] = []): void {
+    this.#parts.release(this.#reduce(key, mode, isWanted), { kept, isAhead: this.#pending.get(key)?.gate.wasPassed !== true });
+    this.#end(key);
+  }
+
+  /** Returns the release for the server. */
+  #reduce(key: LeaseKey, mode: LeaseMode, isWanted: boolean): GrantedLease {
     const { held, history, turns } = this.#state;
     if (mode === "none") history.released(key, isWanted && held.get(key)?.isChanged === true);
-    else if (isWanted) history.shared(key);
+    else if (isWanted || !isSlotKey(key)) history.shared(key, isWanted);
     turns.end(key);
     this.#splits.released(key);
-    this.#parts.release(held.reduce(key, mode), { kept, isAhead: this.#pending.get(key)?.gate.wasPassed !== true });
-    this.#end(key);
+    return held.reduce(key, mode);
   }
 
   #end(key: LeaseKey): void {

@@ -11,7 +11,7 @@
  * request that needs a lease which this mount gets only after it gave this one back. Then nobody
  * waits for the kernel (docs/internals/leases.md).
  */
-import { isSlotKey, slicesOf, waitAtMost } from "@cfs/core";
+import { isSlotKey, slicesOf, slotOfKey, waitAtMost } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Durability } from "../commands/durability.ts";
@@ -25,7 +25,7 @@ import type { GivingBack } from "./recalls.ts";
 import type { SlotContents } from "./slot-splits.ts";
 
 export interface SlotForgettingParts {
-  readonly remote: Pick<Remote, "keepLeases" | "releaseLease" | "dark">;
+  readonly remote: Pick<Remote, "keepLeases" | "releaseLease" | "dark" | "hurry" | "sharesWork">;
   readonly state: PartialState;
   readonly durability: Durability;
   readonly references: References;
@@ -56,11 +56,16 @@ export function givingBack(clock: Clock, pageBytes: number, partsOf: () => SlotF
     pageBytes,
     isOpen: (ino) => partsOf().references.isOpen(ino as InodeNumber),
     contentsOf: (slot) => contentsOf(partsOf(), slot),
-    knownToKernel: (slot) => partsOf().references.lookedUpIn(slot),
+    knownToKernel: (slots) => partsOf().references.lookedUpIn(slots),
+    openInodes: () => partsOf().references.open(),
+    isInUse: (ino) => partsOf().state.isInUse(ino as InodeNumber),
+    cachedCountIn: (slot) => partsOf().state.inodeCountIn(slot),
+    hurry: () => partsOf().remote.hurry(),
     forgetClosed: (inos) => forgetNamesAndAttributes(partsOf(), inos as readonly InodeNumber[]),
     forget: (key, keep, gate) => forgetLease(partsOf(), key, keep, gate),
     keep: (leases) => partsOf().remote.keepLeases(leases),
     release: (lease, details) => release(partsOf(), lease, details),
+    releaseClosed: (leases) => releaseClosed(partsOf(), leases),
   };
 }
 
@@ -112,6 +117,16 @@ function release(parts: SlotForgettingParts, lease: GrantedLease, { kept, isAhea
   remote.releaseLease(lease, open, { kept, isAhead: isAhead && isUnused });
 }
 
+/** The same for leases that cover no open file. Those of one slot share a message. */
+function releaseClosed({ state, remote }: SlotForgettingParts, leases: readonly GrantedLease[]): void {
+  const used = new Set(leases.filter(({ key }) => state.inUse(key)?.length !== 0));
+  for (const { key, mode } of leases) if (mode === "none") state.dropUnleased(key);
+  for (const group of Map.groupBy(leases, ({ key }) => (remote.sharesWork === true ? slotOfKey(key) : key)).values()) {
+    const [first, ...along] = group as [GrantedLease, ...GrantedLease[]];
+    remote.releaseLease(first, [], { kept: [], isAhead: !group.some((lease) => used.has(lease)), ...(along.length > 0 && { along }) });
+  }
+}
+
 /** False when the kernel cannot do it before the lease is given back. */
 async function forget(
   { leases, clock }: SlotForgettingParts,
@@ -157,7 +172,7 @@ async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: read
 
 function forgetTrusted(parts: SlotForgettingParts, key: LeaseKey): Promise<void> | null {
   if (!parts.leases.isTrusted(key)) return null;
-  return forgetNamesAndAttributes(parts, isSlotKey(key) ? parts.references.lookedUpIn(key) : [key as InodeNumber]);
+  return forgetNamesAndAttributes(parts, isSlotKey(key) ? parts.references.lookedUpIn([key]) : [key as InodeNumber]);
 }
 
 /** All leases have ended. The pages of a closed file go when it is opened again. */

@@ -25,6 +25,10 @@ export class SlotIndex<Ino extends number = InodeNumber> {
     return [...(this.#slots.get(slot) ?? [])];
   }
 
+  countIn(slot: number): number {
+    return this.#slots.get(slot)?.size ?? 0;
+  }
+
   clear(): void {
     this.#slots.clear();
   }

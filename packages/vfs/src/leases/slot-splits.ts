@@ -20,7 +20,7 @@ export interface SlotSplitsParts {
   readonly held: HeldLeases;
   readonly contentsOf: (slot: number) => SlotContents;
   readonly pinnedIn: (slot: number) => readonly LeaseKey[];
-  readonly knownToKernel: (slot: number) => readonly LeaseKey[];
+  readonly knownToKernel: (slots: readonly number[]) => readonly LeaseKey[];
   /** Has the kernel forget the attributes and the names of closed inodes. */
   readonly forgetClosed: (inos: readonly LeaseKey[]) => Promise<void>;
   /** An operation has pinned the whole slot, or the slot is being given back. */
@@ -72,7 +72,7 @@ export class SlotSplits {
     const contents = contentsOf(slot);
     // Two mounts can both read the whole slot, so nothing has to be split.
     if (mode === "read" && contents.written.length === 0 && pinnedIn(slot).length === 0) return finish(slot, "read", []);
-    const known = whole.isTrusted ? knownToKernel(slot) : [];
+    const known = whole.isTrusted ? knownToKernel([slot]) : [];
     const kept = new Set([...contents.open, ...contents.written]);
     for (const ino of [...contents.cached, ...known]) if (kept.size < keptInodesMax) kept.add(ino);
     const rest = known.filter((ino) => !kept.has(ino));
@@ -94,7 +94,7 @@ export class SlotSplits {
     for (const key of new Set([...chosen, ...open, ...busy])) {
       const [mode, own] = [busy.has(key) ? whole.mode : "read", held.get(key)] as const;
       const lease = { key, mode: own?.mode === "write" ? own.mode : mode, number: Math.max(whole.number, own?.number ?? 0) };
-      held.set(lease);
+      held.set(lease).usedAt = Math.max(whole.usedAt, own?.usedAt ?? 0);
       kept.push(lease);
     }
     if (whole.isTrusted) for (const key of held.inodesIn(slot)) (held.get(key) as HeldLease).isTrusted = true;

@@ -182,6 +182,7 @@ export class OpenFiles {
     if (file === null) return null;
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
+    this.#leases.closed(file.ino);
     return file;
   }
 

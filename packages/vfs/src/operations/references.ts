@@ -90,9 +90,11 @@ export class References {
     return [rootInode].concat(this.#lookups.keys() as InodeNumber[]);
   }
 
-  lookedUpIn(slot: number): readonly InodeNumber[] {
-    const known = this.#lookups.keys((ino) => ino % shardKeyCount === slot) as InodeNumber[];
-    return rootInode % shardKeyCount === slot ? [rootInode, ...known] : known;
+  /** It reads all that the kernel knows, so one call should name all slots. */
+  lookedUpIn(slots: readonly number[]): readonly InodeNumber[] {
+    const wanted = new Set(slots);
+    const known = this.#lookups.keys((ino) => wanted.has(ino % shardKeyCount)) as InodeNumber[];
+    return wanted.has(rootInode % shardKeyCount) ? [rootInode, ...known] : known;
   }
 
   open(): readonly InodeNumber[] {

@@ -35,6 +35,11 @@ export function idleParts(clock: Clock): LeasesParts {
     knownToKernel: () => [],
     forgetClosed: () => Promise.resolve(),
     forget: () => Promise.resolve(),
+    openInodes: () => [],
+    isInUse: () => false,
+    cachedCountIn: () => 0,
+    hurry: () => undefined,
+    releaseClosed: () => undefined,
     keep: () => undefined,
     release: () => undefined,
   };

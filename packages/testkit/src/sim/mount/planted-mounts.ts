@@ -199,7 +199,7 @@ function fileLeaseSurvivesUnlink(session: SessionClient): void {
 
 function releaseAlwaysAhead(session: SessionClient): void {
   const release = session.releaseLease.bind(session);
-  session.releaseLease = (lease, openFiles, details) => release(lease, openFiles, { kept: details?.kept ?? [], isAhead: true });
+  session.releaseLease = (lease, openFiles, details) => release(lease, openFiles, { kept: [], ...details, isAhead: true });
 }
 
 function trustTheWire(session: SessionClient): void {

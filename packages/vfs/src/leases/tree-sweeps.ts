@@ -1,0 +1,94 @@
+/**
+ * Notices other mounts that work through a tree of this one, and names the leases that they will
+ * want next. No server can do that, because the slots of a tree lie on all of them.
+ *
+ * The slots of a tree were last used at about the same time. So the guess needs no names, which
+ * the cache may have lost long ago.
+ */
+import { isNameKey, isSlotKey, modeLeft, slotOfKey } from "@cfs/core";
+import type { Clock, LeaseKey } from "@cfs/core";
+import { runPauseMs } from "./early-returns.ts";
+import type { KeptMode } from "./early-returns.ts";
+import type { HeldLeases } from "./held-leases.ts";
+
+export interface TreeSweepsParts {
+  readonly clock: Clock;
+  readonly held: HeldLeases;
+  readonly cachedCountIn: (slot: number) => number;
+}
+
+/** A sweep begins with so many recalls in so many slots. One deep path or one rename has fewer. */
+const beginnings = { read: { slotCount: 8, inodeCount: 0 }, none: { slotCount: 3, inodeCount: 6 } } as const;
+/** Each step gives back four times as many slots as the one before. */
+const stepSlotsMin = 64;
+const stepSlotsMax = 1_024;
+/** So many further slots are recalled before the next step. */
+const slotsPerStep = 2;
+/** A larger slot has much to lose, and pays only a few recalls for many files anyway. */
+const droppedInodesMax = 256;
+
+interface Sweep {
+  readonly slots: Set<number>;
+  /** `HeldLeases.useCount` at its first recall. What this mount has used since is not idle. */
+  readonly beginUse: number;
+  inodeCount: number;
+  lastMs: number;
+  /** The next step comes when `slots` has so many. */
+  dueCount: number;
+  stepSlots: number;
+}
+
+export class TreeSweeps {
+  readonly #parts: TreeSweepsParts;
+  readonly #sweeps: Map<KeptMode, Sweep> = new Map();
+
+  constructor(parts: TreeSweepsParts) {
+    this.#parts = parts;
+  }
+
+  /** Another mount wants this lease. Returns those that should go back with it. */
+  recalled(key: LeaseKey, mode: KeptMode): LeaseKey[] {
+    const sweep = this.#sweepOf(mode);
+    const usedAt = this.#parts.held.get(key)?.usedAt ?? 0;
+    sweep.slots.add(slotOfKey(key));
+    if (!isSlotKey(key)) sweep.inodeCount++;
+    if (sweep.slots.size < sweep.dueCount || sweep.inodeCount < beginnings[mode].inodeCount) return [];
+    // This mount is still making the tree. What is older than the recalled lease is idle too.
+    const keys = this.#nearest(usedAt, Math.max(usedAt, sweep.beginUse), sweep.stepSlots, mode);
+    // A search reads all leases, so one in vain is repeated ever more seldom.
+    sweep.dueCount = sweep.slots.size + (keys.some((other) => slotOfKey(other) !== slotOfKey(key)) ? slotsPerStep : sweep.slots.size);
+    sweep.stepSlots = Math.min(4 * sweep.stepSlots, stepSlotsMax);
+    return keys;
+  }
+
+  #sweepOf(mode: KeptMode): Sweep {
+    const { clock, held } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    let sweep = this.#sweeps.get(mode);
+    if (sweep === undefined || nowMs - sweep.lastMs > runPauseMs) {
+      const dueCount = beginnings[mode].slotCount;
+      sweep = { slots: new Set(), beginUse: held.useCount, inodeCount: 0, lastMs: nowMs, dueCount, stepSlots: stepSlotsMin };
+      this.#sweeps.set(mode, sweep);
+    }
+    sweep.lastMs = nowMs;
+    return sweep;
+  }
+
+  /** A slot that was never used stays: it is for new directories. */
+  #nearest(use: number, lastIdleUse: number, slotCount: number, mode: KeptMode): LeaseKey[] {
+    const { held, cachedCountIn } = this.#parts;
+    const bySlot = new Map<number, { readonly keys: LeaseKey[]; distance: number }>();
+    for (const [key, { usedAt, mode: own }] of held.all()) {
+      if (usedAt > lastIdleUse || (usedAt === 0 && isSlotKey(key)) || isNameKey(key) || modeLeft(own, mode) === own) continue;
+      const found = bySlot.get(slotOfKey(key)) ?? { keys: [], distance: Number.POSITIVE_INFINITY };
+      bySlot.set(slotOfKey(key), found);
+      found.keys.push(key);
+      found.distance = Math.min(found.distance, Math.abs(usedAt - use));
+    }
+    return [...bySlot]
+      .filter(([slot]) => mode === "read" || cachedCountIn(slot) <= droppedInodesMax)
+      .sort(([, one], [, other]) => one.distance - other.distance)
+      .slice(0, slotCount)
+      .flatMap(([, { keys }]) => keys);
+  }
+}
