@@ -16,7 +16,7 @@ import { isNameKey, isSlotKey, modeLeft, shardKeyCount, slotOfKey } from "@cfs/c
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
 import { Reaches } from "./reach.ts";
 import { SlotLeases } from "./slot-leases.ts";
-import { Sweep } from "./sweeps.ts";
+import { hasRival, Sweep } from "./sweeps.ts";
 
 /** A request that waits. */
 export interface LeaseWait {
@@ -112,6 +112,25 @@ export class LeaseTable {
     const wanted = this.#wanted(session, { key, mode });
     const slot = this.#slot(key);
     return slot.leases.covering(session, wanted.key, mode) ?? (isFree(slot, wanted) ? this.#grant(slot, wanted) : null);
+  }
+
+  /**
+   * A new lease for an inode that a reply shows, or null. `isListed`: nobody has named it. Such an
+   * inode gets none while another session works through the slot, and would have to recall it.
+   */
+  tryAlong(session: ClientId, ino: InodeNumber, isListed: boolean): GrantedLease | null {
+    const [held, sweeps] = [this.held(session, ino), this.#slots.get(slotOfKey(ino))?.sweeps];
+    if (held === "write" || held === "shared") return null;
+    if (sweeps) {
+      const [own, nowMs] = [sweeps.get(session), this.nowMs()];
+      if (isListed && hasRival(sweeps.values(), own, nowMs)) return null;
+      const ahead = own?.isChanging(nowMs) === true && !this.isReadOnly ? this.tryTake(session, ino, "write") : null;
+      if (ahead !== null) {
+        own?.noteAhead(nowMs);
+        return ahead;
+      }
+    }
+    return held === "none" ? this.tryTake(session, ino, "read") : null;
   }
 
   /**
@@ -271,7 +290,7 @@ export class LeaseTable {
     for (const other of step === "clear" ? leases.inTheWay(session, slot.number, mode) : [])
       if (other !== session && this.knowsInodes(other))
         this.onRecall(other, { key: slot.number, mode: leftBy(mode), number: 0, kind: "unused" });
-    if (step === "none" || mode === "read") return false;
+    if (step === "none" || mode === "read" || hasRival(slot.sweeps.values(), sweep, this.nowMs())) return false;
     // Only its leases on inodes show which ones the session may want next.
     const whole = leases.get(session, slot.number);
     if (whole !== undefined) this.onRecall(session, { ...whole, mode: "none", kind: "split" });

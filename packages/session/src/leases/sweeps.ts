@@ -10,6 +10,9 @@ const sweepInodes = 4;
 const pauseMs = 1_000;
 /** Others lose the pages of their closed files only to a writer that has changed this share. */
 const changedShare = 1 / 16;
+/** After so many changed inodes, the next ones come with a lease to write, up to a limit. */
+const changesMin = 3;
+const aheadMax = 1_024;
 
 /** `widen`: the session gets what nobody else has. `clear`: others also give up unused leases. */
 export type SweepStep = "none" | "widen" | "clear";
@@ -18,10 +21,25 @@ export class Sweep {
   readonly #inodes: Set<LeaseKey> = new Set();
   #mode: HeldMode = "read";
   #lastMs = 0;
+  #aheadCount = 0;
+
+  /** The session is changing one file after the other. */
+  isChanging(nowMs: number): boolean {
+    return this.#aheadCount > 0 && nowMs - this.#lastMs <= pauseMs;
+  }
+
+  /** It has got a lease to write without a request. */
+  noteAhead(nowMs: number): void {
+    this.#aheadCount--;
+    this.#lastMs = nowMs;
+  }
 
   /** `foreignCount`: the leases of other sessions on inodes of the slot. */
   note(key: LeaseKey, mode: HeldMode, foreignCount: number, nowMs: number): SweepStep {
-    if (nowMs - this.#lastMs > pauseMs) this.#inodes.clear();
+    if (nowMs - this.#lastMs > pauseMs) {
+      this.#inodes.clear();
+      this.#aheadCount = 0;
+    }
     this.#lastMs = nowMs;
     if (this.#inodes.size === 0) this.#mode = mode;
     // A writer looks a file up before it changes it. Only the changes count then.
@@ -30,8 +48,15 @@ export class Sweep {
     this.#mode = mode;
     if (this.#inodes.has(key)) return "none";
     const { size } = this.#inodes.add(key);
+    if (mode === "write" && size >= changesMin) this.#aheadCount = aheadMax;
     if (size < sweepInodes + (mode === "write" ? foreignCount * changedShare : 0)) return size % sweepInodes === 0 ? "widen" : "none";
     this.#inodes.clear();
     return "clear";
   }
+}
+
+/** Whether another session than that of `own` is changing one file after the other. */
+export function hasRival(sweeps: Iterable<Sweep>, own: Sweep | undefined, nowMs: number): boolean {
+  for (const sweep of sweeps) if (sweep !== own && sweep.isChanging(nowMs)) return true;
+  return false;
 }

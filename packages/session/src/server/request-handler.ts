@@ -318,17 +318,14 @@ export class RequestHandler {
   }
 
   /** The inode of an entry, when the session has a lease on it, or gets one now. */
-  #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[]): Inode | null {
+  #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[], isListed = false): Inode | null {
     const { shards, sharing } = this.#parts;
     // Whoever needs it asks for it, and waits.
     const log = findLog(shards, ino);
     if (log === null || log.whenUnlocked(ino) !== null) return null;
-    if (!sharing.mayRead(clientId, ino)) {
-      const lease = sharing.tryRead(clientId, ino);
-      if (lease === null) return null;
-      granted.push(lease);
-    }
-    return this.#inode(ino, withInline);
+    const lease = sharing.tryAlong(clientId, ino, isListed);
+    if (lease !== null) granted.push(lease);
+    return lease !== null || sharing.mayRead(clientId, ino) ? this.#inode(ino, withInline) : null;
   }
 
   #inode(ino: InodeNumber, withInline: boolean, within?: InodeNumber): Inode | null {
@@ -377,7 +374,7 @@ export class RequestHandler {
     mustBeAwaited(wait);
     const entries: ListedInode[] = [];
     for (const dirent of page) {
-      const inode = this.#shown(dirent.ino, withInline, clientId, granted);
+      const inode = this.#shown(dirent.ino, withInline, clientId, granted, true);
       // Removed since the page was read: the client's own command did that, so it knows.
       if (inode === null && this.#isGone(dirent.ino)) continue;
       entries.push({ dirent, inode });

@@ -242,9 +242,9 @@ export class Sharing {
     };
   }
 
-  /** A lease to read an entry that is listed, where nobody stands in the way. */
-  tryRead(client: ClientId, ino: InodeNumber): GrantedLease | null {
-    return this.#isInGrace(ino) || !this.hears(client, ino) ? null : this.leases.tryTake(client, ino, "read");
+  /** See `LeaseTable.tryAlong`. */
+  tryAlong(client: ClientId, ino: InodeNumber, isListed: boolean): GrantedLease | null {
+    return this.#isInGrace(ino) || !this.hears(client, ino) ? null : this.leases.tryAlong(client, ino, isListed);
   }
 
   /** No other session can have a change of the inode that has not arrived. */

@@ -6,7 +6,7 @@
  * closed, as long as the credit of the run lasts. A lease that this mount needs again was a wrong
  * guess. It costs credit, and the next run must be longer.
  */
-import { isNameKey, modeLeft, RecentMap, slotOfKey } from "@cfs/core";
+import { modeLeft, RecentMap, slotOfKey } from "@cfs/core";
 import type { Clock, LeaseKey } from "@cfs/core";
 import type { HeldLeases } from "./held-leases.ts";
 
@@ -77,7 +77,7 @@ export class EarlyReturns {
     if (++run.count < runCounts[mode] + Math.floor(moreCount)) return;
     if (mode === "none" || demand.creditCount <= 0) demand.mode = mode;
     [demand.runs[mode], demand.creditCount, demand.regretCount] = [undefined, creditFiles, 0];
-    const idle = held.inodesIn(slot).filter((key) => !isNameKey(key) && (held.get(key)?.usedAt ?? 0) <= run.beginUse);
+    const idle = held.plainInodesIn(slot).filter((key) => (held.get(key)?.usedAt ?? 0) <= run.beginUse);
     giveBack(idle, mode);
   }
 
@@ -92,10 +92,11 @@ export class EarlyReturns {
   }
 
   /** This mount has a lease again that it gave back unasked. */
-  regained(ino: LeaseKey): void {
+  regained(ino: LeaseKey, isNewToWrite: boolean): void {
     const demand = this.#demands.get(slotOfKey(ino));
     if (demand === undefined) return;
-    demand.regretCount++;
+    // Mounts that remove files side by side would have asked for this lease anyway.
+    if (!isNewToWrite) demand.regretCount++;
     demand.creditCount -= regretFiles;
   }
 

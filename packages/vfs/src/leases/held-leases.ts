@@ -4,7 +4,7 @@
  * Replies can come in another order than their leases were granted, and even after the lease was
  * given back. The numbers show which grants are old.
  */
-import { isSlotKey, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
+import { isNameKey, isSlotKey, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
 import type { GrantedLease, Lease, LeaseKey, LeaseMode } from "@cfs/core";
 import { SlotIndex } from "./slot-index.ts";
 
@@ -62,6 +62,15 @@ export class HeldLeases {
 
   inodesIn(slot: number): LeaseKey[] {
     return this.#index.in(slot);
+  }
+
+  /** Without names and shared directories, which go back by rules of their own. */
+  plainInodesIn(slot: number): LeaseKey[] {
+    return this.inodesIn(slot).filter((key) => this.isPlain(key));
+  }
+
+  isPlain(key: LeaseKey): boolean {
+    return !isNameKey(key) && this.get(key)?.mode !== "shared";
   }
 
   countIn(slot: number): number {

@@ -48,10 +48,12 @@ export class LeaseHistory {
     this.#touch(key).wasWanted ||= isWanted;
   }
 
-  released(key: LeaseKey, wasChanged: boolean): void {
+  /** `wasChanged` is null if nobody has wanted the lease. */
+  released(key: LeaseKey, wasChanged: boolean | null): void {
     const past = this.#touch(key);
     past.releasedAt = ++this.releaseCount;
-    if (wasChanged) past.writerUntilMs = this.#clock.monotonicMs() + writerMs;
+    // Mounts that only read now would go on to take turns with leases to write.
+    if (wasChanged !== null) past.writerUntilMs = wasChanged ? this.#clock.monotonicMs() + writerMs : 0;
   }
 
   voidAnswers(): void {

@@ -7,7 +7,7 @@
  * Invariant: once no lease covers an inode, nothing that is cached of it is used any more, here or
  * in the kernel.
  */
-import { isNameKey, isSlotKey, slotOfKey } from "@cfs/core";
+import { isSlotKey, slotOfKey } from "@cfs/core";
 import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import { compareKeys, Pins } from "../cache/pins.ts";
@@ -365,11 +365,11 @@ export class Leases {
     const firstKind = mode === "read" ? "reading" : "usual";
     (this.#held.get(key) as HeldLease).isRegained = true;
     if (isSlotKey(key) || this.#history.wasWanted(key)) this.#turns.begin(key, isUpgrade ? "upgrade" : firstKind);
-    else if (!isNameKey(key)) this.#recalls.returns.regained(key);
+    else if (this.#held.isPlain(key)) this.#recalls.returns.regained(key, mode === "write" && !isUpgrade);
   }
 
   /** See `Recalls.giveBack`. Not inside a step. */
-  giveBack(keys: readonly LeaseKey[], mode: KeptMode): void {
+  giveBack(keys: readonly LeaseKey[], mode: KeptMode = "none"): void {
     this.#recalls.giveBack(keys, mode);
   }
 

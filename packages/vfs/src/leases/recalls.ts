@@ -6,7 +6,7 @@
  * forgotten. From the end of the turn on, new operations wait for it. After each release the server
  * asks again for what it still needs, so a recall that comes too late for a release is dropped.
  */
-import { isNameKey, isSlotKey, leaseStrength, modeLeft, slicesOf, slotOfKey } from "@cfs/core";
+import { isSlotKey, leaseStrength, modeLeft, slicesOf, slotOfKey } from "@cfs/core";
 import type { Clock, GrantedLease, LeaseKey, LeaseMode, Recall, ReleaseDetails } from "@cfs/core";
 import type { Operation, Pins } from "../cache/pins.ts";
 import { EarlyReturns } from "./early-returns.ts";
@@ -115,11 +115,7 @@ export class Recalls {
   recall(recall: Recall): void {
     const { key, mode, number, kind } = recall;
     const keptMode = mode === "read" ? mode : "none";
-    if (kind === "unused")
-      return this.giveBack(
-        this.#state.held.inodesIn(key).filter((one) => !isNameKey(one)),
-        keptMode,
-      );
+    if (kind === "unused") return this.giveBack(this.#state.held.plainInodesIn(key), keptMode);
     const held = this.#state.held.get(key);
     if (held === undefined && this.#state.held.mayBeReleased(recall)) return;
     if (held === undefined || number > held.number) return void this.#early.set(key, [...(this.#early.get(key) ?? []), recall]);
@@ -135,7 +131,7 @@ export class Recalls {
   /** A lease that mounts pass back and forth, or that is leaving, says nothing about the others. */
   #isNews(key: LeaseKey, mode: KeptMode): boolean {
     const { held, history } = this.#state;
-    if (isNameKey(key) || held.get(key)?.mode === "shared" || this.#pending.has(key) || !this.#mustGiveUp(key, mode)) return false;
+    if (!held.isPlain(key) || this.#pending.has(key) || !this.#mustGiveUp(key, mode)) return false;
     return !this.#parts.isOpen(key) && !(mode === "read" ? history.wasWanted(key) : history.isContested(key));
   }
 
@@ -151,12 +147,12 @@ export class Recalls {
     if (!isSlotKey(key)) this.returns.recalled(key, mode);
   }
 
-  /** Gives leases back that nobody has asked for. What is open, pinned or shared stays. */
+  /** Gives leases back that nobody has asked for. What is open or pinned stays. */
   giveBack(keys: readonly LeaseKey[], mode: KeptMode): void {
-    const { held, pins } = this.#state;
+    const { pins } = this.#state;
     const openSlots = new Set(keys.some(isSlotKey) ? this.#parts.openInodes().map(slotOfKey) : []);
     const idle = keys.filter((key) => {
-      if (!this.#mustGiveUp(key, mode) || held.get(key)?.mode === "shared" || this.#pending.has(key)) return false;
+      if (!this.#mustGiveUp(key, mode) || this.#pending.has(key)) return false;
       return !pins.overlap(key) && !this.#parts.isOpen(key) && !openSlots.has(key) && !this.#splits.isUnderWay(slotOfKey(key));
     });
     for (const some of slicesOf(idle, batchCount)) this.#giveBackIdle(some, mode);
@@ -276,7 +272,7 @@ export class Recalls {
   /** Returns the release for the server. */
   #reduce(key: LeaseKey, mode: LeaseMode, isWanted: boolean): GrantedLease {
     const { held, history, turns } = this.#state;
-    if (mode === "none") history.released(key, isWanted && held.get(key)?.isChanged === true);
+    if (mode === "none") history.released(key, isWanted ? held.get(key)?.isChanged === true : null);
     else if (isWanted || !isSlotKey(key)) history.shared(key, isWanted);
     turns.end(key);
     this.#splits.released(key);

@@ -5,7 +5,7 @@
  * The slots of a tree were last used at about the same time. So the guess needs no names, which
  * the cache may have lost long ago.
  */
-import { isNameKey, isSlotKey, modeLeft, slotOfKey } from "@cfs/core";
+import { isSlotKey, modeLeft, slotOfKey } from "@cfs/core";
 import type { Clock, LeaseKey } from "@cfs/core";
 import { runPauseMs } from "./early-returns.ts";
 import type { KeptMode } from "./early-returns.ts";
@@ -79,7 +79,7 @@ export class TreeSweeps {
     const { held, cachedCountIn } = this.#parts;
     const bySlot = new Map<number, { readonly keys: LeaseKey[]; distance: number }>();
     for (const [key, { usedAt, mode: own }] of held.all()) {
-      if (usedAt > lastIdleUse || (usedAt === 0 && isSlotKey(key)) || isNameKey(key) || modeLeft(own, mode) === own) continue;
+      if (usedAt > lastIdleUse || (usedAt === 0 && isSlotKey(key)) || !held.isPlain(key) || modeLeft(own, mode) === own) continue;
       const found = bySlot.get(slotOfKey(key)) ?? { keys: [], distance: Number.POSITIVE_INFINITY };
       bySlot.set(slotOfKey(key), found);
       found.keys.push(key);
