@@ -73,6 +73,8 @@ export interface WantedLease extends Lease {
    * wait behind a request for the whole slot.
    */
   readonly isUrgent?: true;
+  /** A shared lease will do instead, if the key is a directory that several mounts change. */
+  readonly mayShare?: true;
 }
 
 /** Numbers rise with each grant of the shard: who gives a lease back names the one that it had. */

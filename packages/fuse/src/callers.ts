@@ -6,7 +6,7 @@
  * another process; then nothing is read there. Null always means: it cannot be seen from here.
  * Source: proc_pid_status(5), credentials(7), pid_namespaces(7); fuse_get_req() in fs/fuse/dev.c.
  */
-import { readFileSync, readlinkSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readlinkSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { CfsError } from "@cfs/core";
 
@@ -89,6 +89,38 @@ export function isWalkingPath(threadId: number): boolean | null {
   const stack = threadId > 0 && isOurProc() ? readProc(threadId, "stack") : null;
   if (stack === null || !/fuse_.*(syscall|ret_from_fork)/s.test(stack)) return null;
   return /link_path_walk|(path|filename)_(lookup|parent)at/.test(stack);
+}
+
+const stackBytes = Buffer.alloc(4096);
+/** A thread that has just sent its request may still be running, and then shows no stack. */
+const stackReadsMax = 16;
+
+/**
+ * Whether the GETATTR of this thread only serves a check of permissions. The request of stat(2)
+ * looks the same. False if it cannot be seen. Source: fuse_permission() in fs/fuse/dir.c.
+ */
+export function isCheckingRights(threadId: number): boolean {
+  if (threadId <= 0 || !isOurProc()) return false;
+  let file: number | null = null;
+  try {
+    file = openSync(`/proc/${threadId}/stack`, "r");
+    for (let count = 0; count < stackReadsMax; count++) {
+      const verdict = rightsInStack(stackBytes.toString("latin1", 0, readSync(file, stackBytes, 0, stackBytes.length, 0)));
+      if (verdict !== null) return verdict;
+    }
+    return false;
+  } catch {
+    // The thread has ended, or this process may not see its stack.
+    return false;
+  } finally {
+    if (file !== null) closeSync(file);
+  }
+}
+
+/** Null if the stack does not show a thread inside FUSE. */
+export function rightsInStack(stack: string): boolean | null {
+  if (!stack.includes("fuse_")) return null;
+  return / fuse_perm(ission|_getattr)\b/.test(stack) && !/ (fuse_getattr|vfs_getattr)/.test(stack);
 }
 
 /**

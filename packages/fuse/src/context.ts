@@ -38,6 +38,8 @@ export interface Context {
   readonly hasExtendedSetxattr: boolean;
   readonly maxReadBytes: number;
   readonly pageBytes: number;
+  /** See `SessionOptions.isCheckingRights`. */
+  readonly isCheckingRights: (threadId: number) => boolean;
   /** Its ids may be `unnamedId`, except in requests that make something. */
   caller(request: Request): Caller;
   /** The same with its ids, where they decide what becomes of the set-id bits of `ino`. */

@@ -3,7 +3,7 @@ import { release } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { CfsError, kernelPageBytes, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
-import { canReadStacks, isDying, isWalkingPath } from "./callers.ts";
+import { canReadStacks, isCheckingRights, isDying, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
 import type { Presented } from "./encode.ts";
 import { inHeaderBytes, writeInBytes } from "./protocol.ts";
@@ -65,6 +65,8 @@ export interface SessionOptions {
   readonly isDying?: (threadId: number) => boolean | null;
   /** Whether a thread is resolving a path; null when it cannot be seen. Default: as /proc says. */
   readonly isWalkingPath?: (threadId: number) => boolean | null;
+  /** Whether its GETATTR only serves a check of permissions. Default: as /proc says. */
+  readonly isCheckingRights?: (threadId: number) => boolean;
   /** False: `isWalkingPath` never knows. Default: as /proc says. */
   readonly seesThreads?: boolean;
   /** The size of a page of the kernel. Default: that of this machine. */
@@ -124,6 +126,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     pendingMax,
     isDying: options.isDying ?? isDying,
     isWalkingPath: options.isWalkingPath ?? isWalkingPath,
+    isCheckingRights: options.isCheckingRights ?? isCheckingRights,
     seesThreads: options.seesThreads ?? canReadStacks(),
     pageBytes,
     kernelRelease: options.kernelRelease ?? release(),

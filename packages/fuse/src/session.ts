@@ -168,6 +168,7 @@ export class FuseSession {
       ),
       sizes,
       presented,
+      isCheckingRights: seesThreads ? this.#options.isCheckingRights : () => false,
       isReadOnly: readOnly,
       hasDefaultPermissions: defaultPermissions,
       hasWritebackCache: flags.includes("writebackCache"),

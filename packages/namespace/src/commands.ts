@@ -48,7 +48,12 @@ interface Change {
   readonly time: Moment;
 }
 
-export interface MakeNode extends Change {
+export interface NameChange extends Change {
+  /** Other mounts change the directory too, so a later change may be applied before this one. */
+  readonly isConcurrent?: true;
+}
+
+export interface MakeNode extends NameChange {
   readonly type: "makeNode";
   readonly parent: InodeNumber;
   /**
@@ -64,7 +69,7 @@ export interface MakeNode extends Change {
   readonly target: Uint8Array | null;
 }
 
-export interface Link extends Change {
+export interface Link extends NameChange {
   readonly type: "link";
   /** The entry of the trash that ends with this. Then the inode may be a removed directory. */
   readonly restores?: Omit<TrashId, "ino">;
@@ -74,14 +79,14 @@ export interface Link extends Change {
 }
 
 /** Also rmdir: `directory` says which of the two was called. */
-export interface Unlink extends Change {
+export interface Unlink extends NameChange {
   readonly type: "unlink";
   readonly parent: InodeNumber;
   readonly name: Name;
   readonly directory: boolean;
 }
 
-export interface Rename extends Change {
+export interface Rename extends NameChange {
   readonly type: "rename";
   readonly parent: InodeNumber;
   readonly name: Name;

@@ -68,7 +68,7 @@ export { cohortNameOf, cohortRange, cohortsOf, rangesBetween } from "./spreads/c
 export type { Cohort } from "./spreads/cohorts.ts";
 export { crowdsOf, spreadIn, writtenDrivesOf } from "./spreads/spreads.ts";
 export type { DriveSite, Topology } from "./spreads/spreads.ts";
-export { firstNameCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
+export { firstNameCookie, nameCookie, nameKeyOf, nameHash, nameHashMax } from "./names/cookie.ts";
 export {
   mustKnowRules,
   rulesVersionMax,

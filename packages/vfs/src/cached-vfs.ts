@@ -58,7 +58,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry> {
-    const result = this.tree.lookup(parent, name, caller, isLocking === true ? this.forgetting.remote.dark : undefined);
+    const result = this.tree.lookup(parent, name, caller, isLocking, isLocking === true ? this.forgetting.remote.dark : undefined);
     return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
@@ -70,8 +70,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     return this.references.lookupCount(ino);
   }
 
-  getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
-    return this.tree.getAttributes(ino, isExact);
+  getAttributes(ino: InodeNumber, isExact = true, isForRights?: () => boolean): Awaitable<Entry> {
+    return this.tree.getAttributes(ino, isExact, isForRights);
   }
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
@@ -350,6 +350,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     if (this.late.isPending) await this.durability.whenDurable();
     if (!this.options.isReadOnly) this.references.reapAll();
     this.lazyAtimes.close();
+    this.shares.close();
     await Promise.all([this.pool.close(), this.fetcher.namePrefetch?.close(), this.fetcher.inlinePrefetch?.close()]);
     await Promise.all([this.quotas.close(), this.syncAll()]);
   }

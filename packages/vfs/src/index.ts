@@ -79,3 +79,4 @@ export {
 } from "./hand-over/kept-handles.ts";
 export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";
 export type { ContentCache, StoredFile } from "./content-cache.ts";
+export type { FetchedName, NameWish } from "./remote.ts";

@@ -229,8 +229,10 @@ export interface Remote extends Partial<QuotaRemote> {
    */
   takeGrant(shard: number): Promise<{ readonly begin: number; readonly end: number }>;
 
-  /** Default of `lease`: to read. */
-  fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease): Promise<Inode | null>;
+  /** Default of `lease`: to read. For `mayShare` see `WantedLease`. */
+  fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease, mayShare?: boolean): Promise<Inode | null>;
+  /** A name of a shared directory, with the lease on that name. A remote with `sharesWork` has it. */
+  fetchName?(parent: InodeNumber, name: Name, wish: NameWish): Promise<FetchedName>;
   /** Null: no such name. The child comes without its inline data unless asked for. */
   fetchDirent(
     parent: InodeNumber,
@@ -290,4 +292,17 @@ export interface FileVersion {
 /** Gives what `Remote.read` gives, and may remember where the data of a version is stored. */
 export interface DataReader {
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult>;
+}
+
+export interface NameWish {
+  readonly withInline: boolean;
+  readonly lease: RecordLease;
+  /** The mount is changing the directory. It may write the name if nobody else has it. */
+  readonly isWriter: boolean;
+}
+
+export interface FetchedName {
+  /** The answer is true while the mount has this lease on the name. */
+  readonly leaseNumber: number;
+  readonly found: { readonly dirent: NamedDirent; readonly inode: Inode | null } | null;
 }

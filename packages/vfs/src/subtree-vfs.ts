@@ -111,7 +111,7 @@ export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, name
     ...inner,
     lookup: (parent, name, caller, isLocking) =>
       name === ".." ? parentOf(parent, caller) : above(inner.lookup(parent, name, caller, isLocking)),
-    getAttributes: (ino, isExact) => above(inner.getAttributes(ino, isExact)),
+    getAttributes: (ino, isExact, isForRights) => above(inner.getAttributes(ino, isExact, isForRights)),
     setAttributes(ino, change, caller) {
       const entry = inner.setAttributes(ino, change, caller);
       return ino === rootInode ? above(entry) : entry;

@@ -18,6 +18,7 @@ import { SendWindow } from "./commands/send-window.ts";
 import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
+import { DirectoryShares } from "./leases/directory-shares.ts";
 import { Leases } from "./leases/leases.ts";
 import { Seals } from "./leases/seals.ts";
 import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
@@ -72,6 +73,7 @@ export abstract class VfsAssembly {
   protected readonly entries: Entries;
   readonly leases: Leases;
   protected readonly forgetting: SlotForgettingParts;
+  protected readonly shares: DirectoryShares;
   protected readonly locks: FileLocks;
   protected readonly stored: StoredFiles;
 
@@ -91,6 +93,7 @@ export abstract class VfsAssembly {
     const window = parts.isShared === true ? new SendWindow(clock) : null;
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window, remote });
     const state = (this.state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
+    state.shares = this.shares = new DirectoryShares({ clock, remote, leases, durableSeq: () => durability.durableSeq });
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
     const numbers = new InodeNumbers({ remote, logger, leases });
@@ -119,10 +122,9 @@ export abstract class VfsAssembly {
       clock,
       invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
     });
-    [this.remote, this.options] = [remote, options];
+    [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
     [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
     this.recentStatistics = new RecentStatistics({ remote, durability, clock });
-    [this.tree, this.content] = [tree, content];
     this.openFiles = new OpenFiles(
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
       options,
@@ -143,7 +145,7 @@ export abstract class VfsAssembly {
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
-    const told = { forgetting, attempts, permits, content, numbers, locks, errors, late, conflicts };
+    const told = { shares: this.shares, forgetting, attempts, permits, content, numbers, locks, errors, late, conflicts };
     remote.listener = sessionEvents({ ...told, logger, invalidate, load });
   }
 

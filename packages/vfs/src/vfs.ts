@@ -206,6 +206,7 @@ export interface Vfs {
   /**
    * `isLocking`: a kernel holds the lock of `parent` until the answer. Then a directory in a dark
    * shard gets attributes that are valid for no time, and the next call on it waits instead.
+   * So does a shared directory, whose times and counts lag.
    */
   lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry>;
   /** Gives back `count` lookups of an inode. Never fails. */
@@ -215,8 +216,12 @@ export interface Vfs {
    * method: the front end remembers the names in its kernel only then.
    */
   lookupCount?(ino: InodeNumber): number;
-  /** With `isExact` false, `allocatedBytes` may be an estimate, which needs no request. */
-  getAttributes(ino: InodeNumber, isExact?: boolean): Awaitable<Entry>;
+  /**
+   * With `isExact` false, `allocatedBytes` may be an estimate, which needs no request. If
+   * `isForRights` returns true, the caller only checks permissions, and the times and counts of a
+   * directory may lag. It is called only where that could save a wait.
+   */
+  getAttributes(ino: InodeNumber, isExact?: boolean, isForRights?: () => boolean): Awaitable<Entry>;
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry>;
   /** Replaces the inode flags; `groups` null means that a kernel has judged who may. */
   setFlags(ino: InodeNumber, flags: number, caller: Caller): Awaitable<void>;

@@ -17,7 +17,7 @@ const replyBytes: ReplyWith<Uint8Array> = (replies, low, upper, bytes) => replie
 function getAttributes(context: Context, request: Request): void {
   const { ino, pid } = request;
   const needsSize = request.bodyBytes >= 4 && (request.u32(0) & getattrHandle) !== 0 && !context.hasWritebackCache;
-  const found = context.vfs.getAttributes(ino);
+  const found = context.vfs.getAttributes(ino, true, needsSize ? undefined : () => context.isCheckingRights(pid));
   const result = needsSize ? context.sizes.whenKnown(found) : context.names.gated(ino, pid, found);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
 }

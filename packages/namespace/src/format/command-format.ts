@@ -34,6 +34,8 @@ const typeNumbers = {
 const copyRangeOfCut = 12;
 /** As `link`, behind the directory, the time and the name of an entry of the trash. */
 const linkFromTrash = 13;
+/** Stands before a change of names that `isConcurrent`. */
+const concurrentPrefix = 20;
 const firstServerType = 32;
 const actions = ["reserve", "punch", "zero"] as const;
 const shared = new ByteWriter(16_384);
@@ -197,6 +199,7 @@ function readCopyRange(reader: ByteReader): CopyRange {
 
 /** Appends a command to a writer of the caller's. */
 export function writeCommand(writer: ByteWriter, command: Command): void {
+  if ("isConcurrent" in command) writer.u8(concurrentPrefix);
   switch (command.type) {
     case "makeNode":
       return writeMakeNode(writer.u8(typeNumbers.makeNode), command);
@@ -236,6 +239,13 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
 /** Reads one command where the reader stands. */
 export function readCommand(reader: ByteReader): Command {
   const type = reader.u8();
+  if (type !== concurrentPrefix) return readOfType(reader, type);
+  const command = readOfType(reader, reader.u8());
+  const isOfNames = command.type === "makeNode" || command.type === "link" || command.type === "unlink" || command.type === "rename";
+  return isOfNames ? { ...command, isConcurrent: true } : corrupt(`a ${command.type} command is marked as a change of names`);
+}
+
+function readOfType(reader: ByteReader, type: number): Command {
   switch (type) {
     case typeNumbers.makeNode:
       return readMakeNode(reader);

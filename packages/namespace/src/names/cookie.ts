@@ -8,7 +8,8 @@
  * Why a hash and not the name itself: a cookie must be a number that stays valid while other names come and go.
  * Two multiplicative lanes of 32 bits, one with a rotation so that the lanes do not go in step, finished with xor-shift-multiply.
  */
-import type { Name } from "@cfs/core";
+import { firstNameKey, nameKeyCount, shardKeyCount, slotOfKey } from "@cfs/core";
+import type { InodeNumber, LeaseKey, Name } from "@cfs/core";
 
 const highMask = 0xf_ffff;
 const twoTo32 = 0x1_0000_0000;
@@ -41,6 +42,15 @@ export function nameHash(name: Name): number {
 
 export function nameCookie(name: Name): number {
   return nameHash(name) + firstNameCookie;
+}
+
+/**
+ * The key of the lease on a name, in the slot of its directory. All mounts must agree on it. Names
+ * with the same key only wait for each other.
+ */
+export function nameKeyOf(parent: InodeNumber, name: Name): LeaseKey {
+  const count = (nameHash(name) + Math.floor(parent / shardKeyCount)) % nameKeyCount;
+  return firstNameKey + count * shardKeyCount + slotOfKey(parent);
 }
 
 /** The smallest hash that comes after `cookie` in a listing. */

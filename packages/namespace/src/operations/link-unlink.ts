@@ -44,7 +44,7 @@ export function link(state: State, command: Link): Outcome {
   state.setDirent(parent.ino, command.name, { ino: inode.ino, kind: inode.kind });
   state.changeInode(parent);
   parent.entryCount += 1;
-  touchDirectory(parent, command.time);
+  touchDirectory(parent, command);
   if (inode.nlink === 0) state.setOrphan(inode.ino, null);
   state.changeInode(inode);
   inode.nlink += 1;
@@ -88,7 +88,7 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   state.changeInode(parent);
   loseEntry(state.content, parent);
   if (victim.kind === "directory") loseSubdirectory(state.content, parent);
-  touchDirectory(parent, command.time);
+  touchDirectory(parent, command);
   dropLink(state, victim, { directory: parent, name: command.name, by: command }, context);
   return done;
 }

@@ -9,7 +9,7 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { accessAclName, defaultAclName, inheritAcl } from "../access/acl.ts";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { groupExecute, isInGroupOrRoot, isPrivileged, mayAccess, mayExecute, mayWrite, setGid, sticky } from "../access/permission.ts";
-import type { Caller, MakeNode, Moment } from "../commands.ts";
+import type { Caller, MakeNode, Moment, NameChange } from "../commands.ts";
 import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
@@ -34,8 +34,15 @@ export function addInode(state: State, node: NewInode, time: Moment, xattrNames?
   return inode;
 }
 
+/** A change that a later one has passed must neither turn the times back, nor leave them equal. */
+function notBefore({ ctimeSec: sec, ctimeNsec: nsec }: Inode, time: Moment): Moment {
+  if (time.sec > sec || (time.sec === sec && time.nsec > nsec) || sec >= Number.MAX_SAFE_INTEGER) return time;
+  return nsec < 999_999_999 ? { sec, nsec: nsec + 1 } : { sec: sec + 1, nsec: 0 };
+}
+
 /** The directory's names have changed. */
-export function touchDirectory(directory: Inode, time: Moment): void {
+export function touchDirectory(directory: Inode, change: NameChange): void {
+  const time = change.isConcurrent === true ? notBefore(directory, change.time) : change.time;
   directory.mtimeSec = time.sec;
   directory.mtimeNsec = time.nsec;
   directory.ctimeSec = time.sec;
@@ -152,6 +159,6 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   state.changeInode(parent);
   parent.entryCount += 1;
   if (kind === "directory") parent.nlink += 1;
-  touchDirectory(parent, time);
+  touchDirectory(parent, command);
   return done;
 }

@@ -171,10 +171,10 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   if (error !== null) return fail(error);
 
   state.changeInode(parent);
-  touchDirectory(parent, command.time);
+  touchDirectory(parent, command);
   if (newParent.ino !== parent.ino) {
     state.changeInode(newParent);
-    touchDirectory(newParent, command.time);
+    touchDirectory(newParent, command);
   }
   setChanged(state, moved, command.time);
   if (isExchange && target !== null) setChanged(state, target, command.time);

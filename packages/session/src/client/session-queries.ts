@@ -23,12 +23,23 @@ import {
   decodeDirectoryReply,
   decodeDirentReply,
   decodeInodeReply,
+  decodeNameReply,
   decodeNewNamesReply,
   decodeNumbersReply,
   decodeXattrReply,
 } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { FetchedSortedPage, FileSystemStatistics, FoundPlace, ListedEntry, ReadResult, SortedQuery, VfsWait } from "@cfs/vfs";
+import type {
+  FetchedName,
+  FetchedSortedPage,
+  FileSystemStatistics,
+  FoundPlace,
+  ListedEntry,
+  NameWish,
+  ReadResult,
+  SortedQuery,
+  VfsWait,
+} from "@cfs/vfs";
 import { decodeSortedReply } from "../format/sorted-format.ts";
 import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
@@ -95,8 +106,8 @@ export abstract class SessionQueries {
     return { begin, end };
   }
 
-  async fetchInode(ino: InodeNumber, withInline: boolean, lease: RecordLease = "read"): Promise<Inode | null> {
-    return decodeInodeReply((await this.ask({ kind: "inode", ino, withInline, lease })).body);
+  async fetchInode(ino: InodeNumber, withInline: boolean, lease: RecordLease = "read", mayShare = false): Promise<Inode | null> {
+    return decodeInodeReply((await this.ask({ kind: "inode", ino, withInline, lease, ...(mayShare && { mayShare }) })).body);
   }
 
   async fetchDirent(
@@ -106,6 +117,11 @@ export abstract class SessionQueries {
     lease: RecordLease = "read",
   ): Promise<{ readonly dirent: NamedDirent; readonly inode: Inode | null } | null> {
     return decodeDirentReply((await this.ask({ kind: "dirent", parent, name, withInline, lease })).body);
+  }
+
+  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter }: NameWish): Promise<FetchedName> {
+    const { body } = await this.ask({ kind: "dirent", parent, name, withInline, lease, mayShare: true, ...(isWriter && { isWriter }) });
+    return decodeNameReply(body);
   }
 
   async fetchDirectory(

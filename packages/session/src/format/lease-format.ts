@@ -9,6 +9,7 @@
  *
  * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write, 3 shared. Bit 3 marks an urgent request. Bits
  * 4 and 5 are the kind of a recall: 1 split, 2 unused. Sessions of version 12 use the mode only.
+ * Bit 7 marks a request that a shared lease may answer.
  *
  * With bit 7 of the action, begin and end are two varints each: the high 32 bits, and the low ones.
  * Version 12 sends one varint for each, and 2^53 - 1 is its end of any file.
@@ -45,6 +46,7 @@ const modes: readonly LeaseMode[] = ["none", "read", "write", "shared"];
 const modeMask = 3;
 const inodeFlag = 4;
 const urgentFlag = 8;
+const mayShareFlag = 0x80;
 const recallKinds = [null, "split", "unused"] as const;
 const recallKindShift = 4;
 /** All slots, and more inodes than a mount keeps leases on. */
@@ -64,8 +66,8 @@ function pick<T>(values: readonly T[], index: number, what: string): T {
 /** A lease in any of its roles. Where it is asked for or claimed, its number does not count. */
 type AnyLease = WantedLease & Partial<Recall>;
 
-export function writeLease(writer: ByteWriter, { key, mode, number = 0, kind, isUrgent }: AnyLease): ByteWriter {
-  const flags = (isSlotKey(key) ? 0 : inodeFlag) | (isUrgent === true ? urgentFlag : 0);
+export function writeLease(writer: ByteWriter, { key, mode, number = 0, kind, isUrgent, mayShare }: AnyLease): ByteWriter {
+  const flags = (isSlotKey(key) ? 0 : inodeFlag) | (isUrgent === true ? urgentFlag : 0) | (mayShare === true ? mayShareFlag : 0);
   writer.u16(slotOfKey(key)).u8(modes.indexOf(mode) | flags | (recallKinds.indexOf(kind ?? null) << recallKindShift));
   if (!isSlotKey(key)) writer.varint(Math.floor(key / shardKeyCount));
   return writer.varint(number);
@@ -77,9 +79,10 @@ export function readLease(reader: ByteReader): WantedLease & Recall {
   if (!Number.isSafeInteger(key)) throw new CfsError("CORRUPT", `session message with a lease on inode ${key}`);
   const lease = { key, mode: pick(modes, bits & modeMask, "lease mode"), number: reader.varint() };
   if (lease.mode === "shared" && isSlotKey(key)) throw new CfsError("CORRUPT", `session message with a shared lease on slot ${key}`);
-  const kind = pick(recallKinds, bits >>> recallKindShift, "kind of recall");
+  const kind = pick(recallKinds, (bits & ~mayShareFlag) >>> recallKindShift, "kind of recall");
   if (kind !== null) return { ...lease, kind };
-  return (bits & urgentFlag) === 0 ? lease : { ...lease, isUrgent: true };
+  const wanted = (bits & mayShareFlag) === 0 ? lease : { ...lease, mayShare: true as const };
+  return (bits & urgentFlag) === 0 ? wanted : { ...wanted, isUrgent: true };
 }
 
 export function writeLeases(writer: ByteWriter, leases: readonly AnyLease[]): ByteWriter {

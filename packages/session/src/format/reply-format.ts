@@ -50,6 +50,20 @@ export function decodeDirentReply(body: Uint8Array): ListedInode | null {
   return found;
 }
 
+/** A name of a shared directory. It is true while the mount has the lease with this number. */
+export function encodeNameReply(leaseNumber: number, found: ListedInode | null, withInline: boolean): Uint8Array {
+  const writer = shared.begin().varint(leaseNumber);
+  if (found !== null) encodeListed(writer, found, withInline);
+  return writer.take();
+}
+
+export function decodeNameReply(body: Uint8Array): { readonly leaseNumber: number; readonly found: ListedInode | null } {
+  const reader = new ByteReader(body, "name reply");
+  const reply = { leaseNumber: reader.varint(), found: reader.remaining === 0 ? null : decodeListed(reader) };
+  reader.end();
+  return reply;
+}
+
 export function encodeDirectoryReply(entries: readonly ListedInode[], isEnd: boolean, withInline: boolean): Uint8Array {
   const writer = shared.begin();
   writer.u8(isEnd ? 1 : 0).varint(entries.length);

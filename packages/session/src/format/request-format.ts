@@ -98,19 +98,31 @@ const requestKinds = [
 interface RecordFlags {
   readonly withInline: boolean;
   readonly lease: RecordLease;
+  /**
+   * With an inode: see `WantedLease.mayShare`. With a name: the mount shares the directory, and
+   * `lease` means the lease on the name. The answer then begins with the number of that lease.
+   */
+  readonly mayShare?: true;
+  /** With such a name: the mount is changing the directory, and will likely change this name. */
+  readonly isWriter?: true;
 }
+
+const mayShareFlag = 0x80;
+const writerFlag = 0x40;
 
 const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead"];
 
-function flagsOf({ withInline, lease }: RecordFlags): number {
-  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1);
+function flagsOf({ withInline, lease, mayShare, isWriter }: RecordFlags): number {
+  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1) | (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0);
 }
 
 function readFlags(reader: ByteReader): RecordFlags {
   const flags = reader.u8();
-  const lease = recordLeases[flags >>> 1];
+  const lease = recordLeases[(flags & ~(mayShareFlag | writerFlag)) >>> 1];
   if (lease === undefined) throw new CfsError("CORRUPT", `a record is asked for with unknown flags ${flags}`);
-  return { withInline: (flags & 1) !== 0, lease };
+  const plain = { withInline: (flags & 1) !== 0, lease };
+  if ((flags & mayShareFlag) === 0) return plain;
+  return (flags & writerFlag) === 0 ? { ...plain, mayShare: true } : { ...plain, mayShare: true, isWriter: true };
 }
 
 export function encodeRequest(writer: ByteWriter, request: Request): void {

@@ -15,6 +15,7 @@
 import { isNameKey, isSlotKey, modeLeft, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
 import { Reaches } from "./reach.ts";
+import { SharedDirectories } from "./shared-directories.ts";
 import { SlotLeases } from "./slot-leases.ts";
 import { hasRival, Sweep } from "./sweeps.ts";
 
@@ -42,6 +43,8 @@ interface Wanted {
 interface Waiting extends Wanted {
   readonly ino: InodeNumber | 0;
   readonly sinceMs: number;
+  /** Beside `mode`, the modes that would answer it if its session got them meanwhile. */
+  readonly otherModes: readonly HeldMode[];
   readonly granted: (lease: GrantedLease) => void;
 }
 
@@ -65,6 +68,7 @@ export class LeaseTable {
   readonly #awaited: Set<Slot> = new Set();
   /** Of the sessions of tenants. `drop` removes one. */
   readonly reaches: Reaches = new Reaches();
+  readonly #directories: SharedDirectories = new SharedDirectories();
   #lastNumber = 0;
   /** Where the next search for a slot that nobody uses begins. */
   #cursor = 0;
@@ -82,8 +86,10 @@ export class LeaseTable {
    * leases may come along. The result takes the request back; it does nothing after that.
    */
   request(session: ClientId, lease: WantedLease, granted: (leases: readonly GrantedLease[]) => void): () => void {
-    const wanted = this.#wanted(session, lease);
-    const slot = this.#slot(wanted.key);
+    const asked = this.#wanted(session, lease);
+    const slot = this.#slot(asked.key);
+    const mayShare = lease.mayShare === true && !isSlotKey(asked.key);
+    const wanted: Wanted = mayShare && this.#isToShare(slot, asked) ? { ...asked, mode: "shared" } : asked;
     const widens = wanted.mode !== "shared" && !isNameKey(wanted.key) && this.#noteSweep(slot, wanted);
     const grant = (one: GrantedLease): void => granted(widens && !isSlotKey(one.key) ? [one, ...this.#widen(slot, session)] : [one]);
     const taken = this.tryTake(session, wanted.key, wanted.mode);
@@ -92,7 +98,7 @@ export class LeaseTable {
       return () => undefined;
     }
     const ino = isSlotKey(lease.key) ? 0 : (lease.key as InodeNumber);
-    const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), granted: grant };
+    const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), otherModes: mayShare ? [asked.mode, "shared"] : [], granted: grant };
     slot.queue.push(waiting);
     this.#pump(slot);
     return () => {
@@ -101,6 +107,21 @@ export class LeaseTable {
       slot.queue.splice(at, 1);
       this.#pump(slot);
     };
+  }
+
+  #isToShare(slot: Slot, wanted: Wanted): boolean {
+    const { session, key, mode } = wanted;
+    if (slot.leases.get(session, key)?.mode === "shared") return true;
+    if (slot.leases.covering(session, key, mode) !== null || isFree(slot, wanted) || !this.sharesWork(session)) return false;
+    return this.#directories.meet(session, key, mode === "write", this.nowMs());
+  }
+
+  /** The session has asked for a name of a directory that it shares. */
+  noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): void {
+    const leases = this.#slots.get(slotOfKey(directory))?.leases;
+    if (leases?.get(session, directory)?.mode !== "shared") return;
+    if (this.#directories.goesOn(directory, { isWriter, isAlone: leases.holderCountOf(directory) === 1 }, this.nowMs())) return;
+    for (const recall of leases.recalls(session, directory, "none", true)) this.onRecall(session, recall);
   }
 
   isWrittenByOther(session: ClientId, ino: InodeNumber): boolean {
@@ -313,7 +334,7 @@ export class LeaseTable {
     const { queue, leases } = slot;
     for (let next = nextOf(slot); next !== undefined; next = nextOf(slot)) {
       queue.splice(queue.indexOf(next), 1);
-      next.granted(leases.covering(next.session, next.key, next.mode) ?? this.#grant(slot, next));
+      next.granted(answerOf(leases, next) ?? this.#grant(slot, next));
     }
     for (const waiting of firstOf(slot)) this.#recall(slot, waiting);
     if (queue.length > 0) this.#awaited.add(slot);
@@ -419,11 +440,16 @@ function firstOf({ queue, reaches }: Slot): Waiting[] {
   return first;
 }
 
+/** A lease that the session has, and that will do. */
+function answerOf(leases: SlotLeases, { session, key, mode, otherModes }: Waiting): GrantedLease | null {
+  return otherModes.reduce((found, other) => found ?? leases.covering(session, key, other), leases.covering(session, key, mode));
+}
+
 /** A request that can be served now. */
 function nextOf(slot: Slot): Waiting | undefined {
   const { queue, leases } = slot;
   return (
-    queue.find(({ session, key, mode }) => leases.covering(session, key, mode) !== null) ??
+    queue.find((waiting) => answerOf(leases, waiting) !== null) ??
     firstOf(slot).find(({ session, key, mode }) => leases.inTheWay(session, key, mode).length === 0)
   );
 }

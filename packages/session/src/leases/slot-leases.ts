@@ -55,6 +55,11 @@ export class SlotLeases {
     return typeof holders === "string" ? [holders] : holders;
   }
 
+  holderCountOf(key: LeaseKey): number {
+    const holders = this.#byKey.get(key);
+    return holders instanceof Set ? holders.size : Number(holders !== undefined);
+  }
+
   get sessions(): Iterable<ClientId> {
     return this.#holders.keys();
   }

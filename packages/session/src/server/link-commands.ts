@@ -39,6 +39,8 @@ export class LinkCommands {
   take(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { rules, clientId } = this.#link;
     mustBeOfClient(command);
+    if ("isConcurrent" in command && !this.#parts.sharing.leases.sharesWork(clientId))
+      throw new CfsError("AGAIN", `command ${seq} is for a shared directory, which some servers do not know yet`);
     if (seq <= this.#lastSeq) {
       // Sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);

@@ -3,7 +3,7 @@
  * turn in which it is called.
  */
 import { CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
-import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
+import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease, WantedLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
@@ -29,6 +29,7 @@ import { loadForPage, loadForRequest } from "./cold-records.ts";
 import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
+import { NameAnswers } from "./name-answers.ts";
 import { NewNames } from "./new-names.ts";
 import type {
   FilePlanner,
@@ -105,17 +106,20 @@ const defaults: RequestHandlerOptions = { grantCount: 8_192, pageEntriesMax: 102
 interface Wanted {
   readonly ino: InodeNumber;
   readonly lease?: RecordLease;
+  readonly mayShare?: true;
 }
 
 export class RequestHandler {
   readonly #parts: RequestHandlerParts;
   readonly #options: RequestHandlerOptions;
   readonly #names: NewNames;
+  readonly #nameAnswers: NameAnswers;
   readonly #sorted: SortedPages;
 
   constructor(parts: RequestHandlerParts, options: RequestHandlerOptions = defaults) {
     this.#parts = parts;
     this.#names = new NewNames(parts.random);
+    this.#nameAnswers = new NameAnswers({ shards: parts.shards, sharing: parts.sharing, shown: this.#shown.bind(this) });
     this.#sorted = new SortedPages(parts);
     this.#options = options;
     honorReservations(parts, () => parts.shards.list[0]?.state ?? null);
@@ -149,15 +153,16 @@ export class RequestHandler {
   }
 
   #answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
-    const { space, sharing } = this.#parts;
+    const { space } = this.#parts;
     switch (request.kind) {
       case "inode":
         return this.#leased(request, clientId, send, () =>
           encodeInodeReply(this.#inode(request.ino, request.withInline, request.within), request.withInline),
         );
       case "xattr":
-        return this.#leased(request, clientId, send, () => encodeXattrReply(this.#xattr(request)));
+        return this.#leased({ ino: request.ino, mayShare: true }, clientId, send, () => encodeXattrReply(this.#xattr(request)));
       case "dirent":
+        if (request.mayShare === true) return this.#nameAnswers.answer(request, clientId, send);
         return withWait((wait) =>
           this.#whenLeased({ ino: request.parent, lease: request.lease }, clientId, send, (leases) => {
             mustBeAwaited(wait);
@@ -204,7 +209,7 @@ export class RequestHandler {
           return null;
         });
       case "lease":
-        return sharing.take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
+        return this.#take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
       case "lock":
         return answerLock(this.#parts, request.lock, clientId, send);
       default:
@@ -282,7 +287,12 @@ export class RequestHandler {
    * Calls `run` when the session may use the inode, with the leases that are new. The result ends
    * the wait.
    */
-  #whenLeased({ ino, lease = "read" }: Wanted, clientId: ClientId, send: SendReply, run: (leases: Leases) => void): (() => void) | null {
+  #whenLeased(
+    { ino, lease = "read", mayShare }: Wanted,
+    clientId: ClientId,
+    send: SendReply,
+    run: (leases: Leases) => void,
+  ): (() => void) | null {
     const { sharing } = this.#parts;
     const safely = (leases: Leases): void =>
       this.#whenUnlocked(ino, () => {
@@ -293,9 +303,14 @@ export class RequestHandler {
         }
       });
     if (isLeaseToWrite(lease) || !sharing.mayRead(clientId, ino))
-      return sharing.take(clientId, [{ key: ino, mode: isLeaseToWrite(lease) ? "write" : "read" }], safely);
+      return this.#take(clientId, [{ key: ino, mode: isLeaseToWrite(lease) ? "write" : "read", ...(mayShare && { mayShare }) }], safely);
     safely(noLeases);
     return null;
+  }
+
+  #take(clientId: ClientId, leases: readonly WantedLease[], granted: (leases: Leases) => void): () => void {
+    const judged = leases.map((lease) => this.#nameAnswers.judged(clientId, lease));
+    return this.#parts.sharing.take(clientId, judged, granted);
   }
 
   #leased(wanted: Wanted, clientId: ClientId, send: SendReply, body: () => Uint8Array): (() => void) | null {

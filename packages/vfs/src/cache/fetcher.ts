@@ -4,11 +4,12 @@
  * Invariant: an answer is taken in only when it was asked in this session and the state still accepts it (partial-state.ts);
  * a refused answer is no error, the step asks again.
  */
+import { assert } from "@cfs/core";
 import type { InodeNumber, Name, RecordLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import type { Durability } from "../commands/durability.ts";
 import { inodeOfRecord } from "../leases/leases.ts";
-import type { Leases } from "../leases/leases.ts";
+import type { Leases, Needed } from "../leases/leases.ts";
 import type { ListedEntry, Remote } from "../remote.ts";
 import { KeptNames } from "./kept-names.ts";
 import type { PartialState } from "./partial-state.ts";
@@ -32,7 +33,10 @@ export interface FetcherParts {
   readonly remote: Remote;
   readonly state: PartialState;
   readonly durability: Durability;
-  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned" | "isWriter" | "fetches">;
+  readonly leases: Pick<
+    Leases,
+    "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned" | "isWriter" | "fetches" | "isSharedSince" | "numberOf"
+  >;
 }
 
 export class Fetcher {
@@ -72,13 +76,22 @@ export class Fetcher {
     return this.#isLeasedSince(question, ino) && this.#state.acceptsFor(ino, question.seq);
   }
 
+  /** The same for what a shared lease proves too. */
+  #mayTakeRights(question: Question, ino: InodeNumber): boolean {
+    return this.mayTake(question, ino) || (this.#isSharedSince(question, ino) && this.#state.acceptsFor(ino, question.seq));
+  }
+
+  #isSharedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
+    return epoch === this.#durability.epoch && this.#leases.isSharedSince(ino, releases);
+  }
+
   #isLeasedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
     return epoch === this.#durability.epoch && this.#leases.isTrueSince(ino, releases);
   }
 
   /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the lease. */
-  fetch(missing: Missing, forChange = false): Promise<void> {
-    const key = forChange ? `${keyOf(missing)} to change` : keyOf(missing);
+  fetch(missing: Needed, forChange = false): Promise<void> {
+    const key = `${forChange ? "change" : "read"} ${missing.mayShare === true ? "shared" : "exact"} ${keyOf(missing)}`;
     const fetched = this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
     if (!forChange && this.#leases.isHeld(inodeOfRecord(missing))) this.#leases.fetches(fetched);
     return fetched;
@@ -125,7 +138,8 @@ export class Fetcher {
     return entry.inode === null || this.#leases.isTrueSince(entry.ino, releases) ? entry : { ...entry, inode: null };
   }
 
-  #prefetched(missing: Missing): Promise<void> | null {
+  #prefetched(missing: Needed): Promise<void> | null {
+    if (missing.mayShare === true) return null;
     if (missing.kind === "dirent") {
       const { parent, name } = missing;
       const isContested = this.#leases.isContested(parent);
@@ -137,13 +151,17 @@ export class Fetcher {
     if (missing.kind !== "inode" || !missing.withInline) return null;
     const known = this.#state.peekInode(missing.ino);
     if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;
+    this.#state.shares?.missedInline(known.parent);
     // An operation with a pin must not wait for the lease on the directory.
     if (this.#leases.isPinned(missing.ino) || !this.#leases.isHeld(known.parent)) return null;
     return this.inlinePrefetch.noteMiss(known.parent, () => known.cookie);
   }
 
-  #start(key: string, missing: Missing, forChange: boolean): Promise<void> {
-    const fetching = this.#fetchOne(missing, forChange).finally(() => this.#inFlight.delete(key));
+  #start(key: string, missing: Needed, forChange: boolean): Promise<void> {
+    const isName = missing.kind === "dirent" && missing.mayShare === true;
+    const fetching = (isName ? this.#fetchName(missing, forChange) : this.#fetchOne(missing, forChange)).finally(() =>
+      this.#inFlight.delete(key),
+    );
     this.#inFlight.set(key, fetching);
     return fetching;
   }
@@ -173,13 +191,13 @@ export class Fetcher {
     return this.#leases.isHeld(ino) && this.#state.acceptsFor(ino, this.#durability.durableSeq);
   }
 
-  async #fetchOne(missing: Missing, forChange: boolean): Promise<void> {
+  async #fetchOne(missing: Needed, forChange: boolean): Promise<void> {
     const lease = this.#leaseFor(missing, forChange);
     const question = lease === "read" || lease === "write" ? this.ask() : this.#askSettled();
     switch (missing.kind) {
       case "inode": {
-        const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease);
-        if (this.mayTake(question, missing.ino)) this.#state.learnInode(missing.ino, inode, question.seq);
+        const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease, missing.mayShare);
+        if (this.#mayTakeRights(question, missing.ino)) this.#state.learnInode(missing.ino, inode, question.seq);
         else if (inode !== null && this.#isLeasedSince(question, missing.ino)) this.#state.learnAllocated(inode, question.seq);
         break;
       }
@@ -193,11 +211,29 @@ export class Fetcher {
       }
       case "xattr": {
         const value = await this.#remote.fetchXattr(missing.ino, missing.name);
-        if (this.mayTake(question, missing.ino)) this.#state.learnXattr(missing.ino, missing.name, value);
+        if (this.#mayTakeRights(question, missing.ino)) this.#state.learnXattr(missing.ino, missing.name, value);
         break;
       }
     }
     this.#state.settle();
+  }
+
+  /** A name of a shared directory. It passes the commands on their way that change other names. */
+  async #fetchName(missing: Needed & { readonly kind: "dirent" }, forChange: boolean): Promise<void> {
+    assert(this.#remote.fetchName !== undefined, "only a remote that knows names shares a directory");
+    const [{ parent, name }, key, state] = [missing, inodeOfRecord(missing), this.#state];
+    assert(state.shares !== null, "only a mount that has asked for it shares a directory");
+    // The release of a contested name may still wait behind commands.
+    const isAhead = !state.isInUse(key) && !this.#leases.isContested(key);
+    const question = isAhead ? this.#askSettled() : this.ask();
+    const mode = forChange ? "write" : "read";
+    const wish = { ...state.shares.nextWish(parent), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
+    const { leaseNumber, found } = await this.#remote.fetchName(parent, name, wish);
+    if (!this.#isSharedSince(question, parent) || this.#leases.numberOf(key) !== leaseNumber) return;
+    state.sharedNames.learn(key, { parent, name, dirent: found?.dirent ?? null }, question.seq);
+    if (found !== null && this.mayTake(question, found.dirent.ino))
+      state.learnChild(parent, { ...found.dirent, inode: found.inode }, question.seq);
+    state.settle();
   }
 
   #fetchDirent(parent: InodeNumber, name: Name, lease: RecordLease): ReturnType<Remote["fetchDirent"]> {

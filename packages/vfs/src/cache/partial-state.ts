@@ -8,15 +8,17 @@
  *  3. An answer to a fetch is refused when a record changed after the question has been evicted or dropped since (`accepts`):
  *     it could bring an old form back. The asker asks again.
  *  4. Records of an inode are here only while a lease covers it (leases.ts): every getter asks.
+ *  5. The times and counts of a shared directory lag. Only `rights` returns its record.
  * Content (extents) lives on the server only: `content` is null.
  */
 import { isSlotKey, rootInode, slotOfKey } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
-import type { Dirent, Inode, Missing, NamedDirent, State } from "@cfs/namespace";
+import { nameKeyOf, NotCached } from "@cfs/namespace";
+import type { Dirent, Inode, NamedDirent, State } from "@cfs/namespace";
 import { KeptOrphans } from "../hand-over/kept-handles.ts";
 import { NotLeased } from "../leases/leases.ts";
-import type { Leases } from "../leases/leases.ts";
+import type { DirectoryShares } from "../leases/directory-shares.ts";
+import type { Leases, Needed } from "../leases/leases.ts";
 import type { ListedEntry } from "../remote.ts";
 import type { CookieSet } from "./cookie-set.ts";
 import type { DirectoryNames } from "./directory-names.ts";
@@ -24,6 +26,7 @@ import { InodeCache } from "./inode-cache.ts";
 import type { CachedInode } from "./inode-cache.ts";
 import { NameCache } from "./name-cache.ts";
 import { ProvenNames } from "./proven-names.ts";
+import { SharedNames } from "./shared-names.ts";
 import { XattrCache } from "./xattr-cache.ts";
 
 export interface CacheBudgets {
@@ -47,6 +50,8 @@ export const cacheBudgetDefaults: CacheBudgets = {
   xattrBytes: 8 << 20,
 };
 
+type StateLeases = Pick<Leases, "allows" | "allowsShared" | "isHeld" | "isShared" | "made">;
+
 export class PartialState implements State {
   readonly content = null;
   /** The highest directory that the session reaches. */
@@ -62,7 +67,12 @@ export class PartialState implements State {
   /** The same for each name that it finds. */
   onName: (parent: InodeNumber, name: Name, ino: InodeNumber) => void = () => undefined;
   isOpen: (ino: InodeNumber) => boolean = () => false;
-  readonly #leases: Pick<Leases, "allows" | "isHeld" | "made">;
+  /** The command that runs only changes names in this directory. */
+  isParent: (ino: InodeNumber) => boolean = () => false;
+  /** Null: this mount shares no directories. */
+  shares: DirectoryShares | null = null;
+  readonly sharedNames: SharedNames;
+  readonly #leases: StateLeases;
   readonly #durableSeq: () => number;
   readonly #inodes: InodeCache;
   readonly #names: NameCache;
@@ -72,17 +82,13 @@ export class PartialState implements State {
   #newOrphans: InodeNumber[] = [];
   #staleBefore = 0;
 
-  constructor(
-    budgets: CacheBudgets,
-    leases: Pick<Leases, "allows" | "isHeld" | "made">,
-    durableSeq: () => number,
-    root: InodeNumber = rootInode,
-  ) {
+  constructor(budgets: CacheBudgets, leases: StateLeases, durableSeq: () => number, root: InodeNumber = rootInode) {
     this.root = root;
     this.#leases = leases;
     this.#durableSeq = durableSeq;
     this.#inodes = new InodeCache(budgets);
     this.#proven = new ProvenNames(this.#inodes);
+    this.sharedNames = new SharedNames(this.#proven);
     this.#names = new NameCache(budgets.names);
     this.#xattrs = new XattrCache(budgets.xattrBytes);
   }
@@ -98,7 +104,28 @@ export class PartialState implements State {
   }
 
   inode(ino: InodeNumber): Inode | null {
-    if (!this.#leases.allows(ino, this.isChanging)) this.#refuse({ kind: "inode", ino, withInline: false });
+    if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
+    if (this.isParent(ino)) return this.rights(ino);
+    if (this.isShared(ino)) this.shares?.collects(ino);
+    return this.#refuse({ kind: "inode", ino, withInline: false });
+  }
+
+  /** As `inode`, for a caller that uses neither the times nor the counts of a directory. */
+  rights(ino: InodeNumber): Inode | null {
+    if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
+    if (!this.#leases.allowsShared(ino))
+      this.#refuse({ kind: "inode", ino, withInline: false, mayShare: this.shares?.mayShare(ino) === true });
+    const directory = this.#read(ino);
+    // The count lacks the subdirectories of others. If it fell to 0, the directory would be gone.
+    if (this.isChanging && directory?.nlink === 2) directory.nlink++;
+    return directory;
+  }
+
+  isShared(ino: InodeNumber): boolean {
+    return this.#leases.isShared(ino);
+  }
+
+  #read(ino: InodeNumber): Inode | null {
     if (this.isChanging) this.onUse(ino);
     const inode = this.#inodes.get(ino, this.isChanging ? this.stampSeq : 0);
     // Another mount has unlinked it, and needs no lease to reap it.
@@ -112,7 +139,7 @@ export class PartialState implements State {
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {
-    const parent = this.inode(directory)?.parent ?? 0;
+    const parent = this.rights(directory)?.parent ?? 0;
     return directory === this.root ? directory : parent;
   }
 
@@ -146,7 +173,7 @@ export class PartialState implements State {
   }
 
   #dirent(parent: InodeNumber, name: Name): Dirent | null {
-    if (!this.#leases.allows(parent, this.isChanging)) this.#refuse({ kind: "dirent", parent, name });
+    if (!this.#leases.allows(parent, this.isChanging)) return this.#sharedDirent(parent, name);
     const directory = this.directory(parent);
     const known = directory?.get(name);
     if (known !== undefined) return known.ino === 0 ? null : (known as Dirent);
@@ -157,8 +184,27 @@ export class PartialState implements State {
     return proven;
   }
 
+  #sharedDirent(parent: InodeNumber, name: Name): Dirent | null {
+    if (!this.#leases.allowsShared(parent)) this.#refuse({ kind: "dirent", parent, name });
+    const key = nameKeyOf(parent, name);
+    const missing = { kind: "dirent", parent, name, mayShare: true } as const;
+    if (!this.#leases.allows(key, this.isChanging))
+      return (this.isChanging ? null : this.#proven.get(parent, name)) ?? this.#refuse(missing);
+    this.shares?.used(key);
+    const known = this.sharedNames.get(key, parent, name);
+    if (known === undefined) throw new NotCached(missing);
+    return known;
+  }
+
+  #setShared(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
+    const key = nameKeyOf(parent, name);
+    this.sharedNames.set(key, { parent, name, dirent }, this.stampSeq);
+    this.shares?.changed(parent, key, this.stampSeq);
+  }
+
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
-    this.#names.set(parent, name, dirent, this.stampSeq);
+    if (this.isShared(parent)) this.#setShared(parent, name, dirent);
+    else this.#names.set(parent, name, dirent, this.stampSeq);
     const child = dirent?.kind === "file" ? this.#inodes.peek(dirent.ino) : undefined;
     if (child === undefined) return;
     child.parent = parent;
@@ -166,7 +212,7 @@ export class PartialState implements State {
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {
-    if (!this.#leases.allows(ino, this.isChanging)) this.#refuse({ kind: "xattr", ino, name });
+    if (!this.#leases.allows(ino, this.isChanging) && !this.#leases.allowsShared(ino)) this.#refuse({ kind: "xattr", ino, name });
     const inode = this.#inodes.peek(ino)?.inode;
     if (inode?.xattrNames.includes(name) === false) return null;
     return this.#xattrs.get(ino, name);
@@ -214,7 +260,7 @@ export class PartialState implements State {
   /** What is known of the names of a directory; undefined when nothing is. Notices when these are all. */
   directory(ino: InodeNumber): DirectoryNames | undefined {
     let directory = this.#names.get(ino);
-    if (directory?.isComplete === true) return directory;
+    if (directory?.isComplete === true || this.isShared(ino)) return directory;
     const inode = this.#inodes.peek(ino)?.inode;
     if (inode === undefined || inode === null || inode.kind !== "directory" || inode.entryCount !== (directory?.presentCount ?? 0))
       return directory;
@@ -267,6 +313,10 @@ export class PartialState implements State {
 
   learnEntry(parent: InodeNumber, entry: ListedEntry, askedSeq: number): void {
     this.#names.learn(parent, entry.name, entry, entry.cookie);
+    this.learnChild(parent, entry, askedSeq);
+  }
+
+  learnChild(parent: InodeNumber, entry: ListedEntry, askedSeq: number): void {
     if (entry.inode !== null) this.#inodes.learn(entry.ino, entry.inode, askedSeq, { parent, cookie: entry.cookie });
   }
 
@@ -297,7 +347,7 @@ export class PartialState implements State {
   }
 
   isInUse(ino: InodeNumber): boolean {
-    return (this.#inodes.peek(ino)?.usedSeq ?? 0) > this.#durableSeq();
+    return Math.max(this.#inodes.peek(ino)?.usedSeq ?? 0, this.sharedNames.seqOf(ino)) > this.#durableSeq();
   }
 
   /** The last command that changed what is cached of the inode. */
@@ -307,9 +357,12 @@ export class PartialState implements State {
 
   /** The lease on the key has ended: drops the records that no other lease covers. */
   dropUnleased(key: LeaseKey): void {
-    const dropped = (isSlotKey(key) ? this.inSlot(key) : [key as InodeNumber]).filter((ino) => !this.#leases.isHeld(ino));
+    const dropped = (isSlotKey(key) ? this.inSlot(key) : [key as InodeNumber]).filter(
+      (ino) => !this.#leases.isHeld(ino) && !this.isShared(ino),
+    );
     for (const ino of dropped) this.#refuseBefore(this.#seqOf(ino));
     for (const ino of dropped) this.#inodes.drop(ino);
+    this.sharedNames.drop(key);
     for (const ino of dropped) {
       const names = this.#names.get(ino);
       if (names !== undefined) this.#proven.keep(names);
@@ -321,7 +374,7 @@ export class PartialState implements State {
   /** Forgets what is known of one inode, because the server holds something else. `lastSeq`: the last command submitted. */
   voidInode(ino: InodeNumber, lastSeq: number): void {
     const parent = this.#inodes.peek(ino)?.parent ?? 0;
-    this.#proven.clear();
+    this.#voidNames();
     for (const one of parent === 0 ? [ino] : [ino, parent]) {
       this.#inodes.drop(one);
       this.#names.drop(one);
@@ -333,13 +386,18 @@ export class PartialState implements State {
   /** Forgets everything but the list of orphans. */
   voidAll(lastSeq: number): void {
     this.#inodes.clear(lastSeq);
-    this.#proven.clear();
+    this.#voidNames();
     this.#names.clear();
     this.#xattrs.clear();
     this.#staleBefore = lastSeq;
   }
 
-  #refuse(missing: Missing): never {
+  #voidNames(): void {
+    this.#proven.clear();
+    this.sharedNames.voidAll((key) => this.#leases.isHeld(key as InodeNumber));
+  }
+
+  #refuse(missing: Needed): never {
     throw new NotLeased(this.isChanging ? "write" : "read", missing);
   }
 

@@ -23,9 +23,16 @@ export class Operation {
   /** It has a slot or inodes of that slot, never both. */
   readonly needs: Map<LeaseKey, HeldMode> = new Map();
   readonly pinned: Set<LeaseKey> = new Set();
+  /** The keys for which a shared lease will not do. */
+  readonly #exact: LeaseKey[] = [];
+
+  mayShare(key: LeaseKey): boolean {
+    return !isSlotKey(key) && !this.#exact.includes(key);
+  }
 
   /** Returns the key that stands for the inode in `needs`. */
-  need(ino: LeaseKey, mode: HeldMode): LeaseKey {
+  need(ino: LeaseKey, mode: HeldMode, mayShare = false): LeaseKey {
+    if (!mayShare && this.mayShare(ino)) this.#exact.push(ino);
     const slot = slotOfKey(ino);
     const key = this.needs.has(slot) ? slot : ino;
     const before = this.needs.get(key) ?? "none";

@@ -29,10 +29,13 @@ export class ProvenNames {
 
   /** The lease on the directory ends. */
   keep(directory: DirectoryNames): void {
-    for (const { name, ino } of directory.names()) {
-      const cached = ino === 0 ? undefined : this.#inodes.peek(ino);
-      if (cached?.inode) this.#proofs.set(`${directory.ino}/${name}`, proofOf(cached));
-    }
+    for (const { name, ino } of directory.names()) if (ino !== 0) this.add(directory.ino, name, ino);
+  }
+
+  /** The name is true now. */
+  add(parent: InodeNumber, name: Name, ino: InodeNumber): void {
+    const cached = this.#inodes.peek(ino);
+    if (cached?.inode) this.#proofs.set(`${parent}/${name}`, proofOf(cached));
     if (this.#proofs.size > namesMax) this.#proofs = new Map([...this.#proofs].slice(-namesMax / 2));
   }
 

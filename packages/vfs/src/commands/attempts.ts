@@ -15,11 +15,10 @@
  */
 import { CfsError, isSlotKey } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
-import type { Missing } from "@cfs/namespace";
 import { Operation } from "../cache/pins.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { inodeOfRecord, NotLeased } from "../leases/leases.ts";
-import type { Leases } from "../leases/leases.ts";
+import type { Leases, Needed } from "../leases/leases.ts";
 import type { Awaitable } from "../vfs.ts";
 import { MustWait } from "./must-wait.ts";
 
@@ -37,10 +36,10 @@ const attemptsBeforeTurn = 100;
 /** So often a lease that came with a record may be gone again before the step ran. */
 const attemptsBeforePin = 8;
 
-type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "isWriter" | "waitWithPages">;
+type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "isShared" | "isWriter" | "waitWithPages">;
 
 export class Attempts {
-  readonly #fetch: (missing: Missing, forChange: boolean) => Promise<void>;
+  readonly #fetch: (missing: Needed, forChange: boolean) => Promise<void>;
   readonly #leases: AttemptsLeases;
   readonly #handOver: HandOver | undefined;
   readonly #sleepers: Set<() => void> = new Set();
@@ -49,7 +48,7 @@ export class Attempts {
   /** While it is set, only `runAhead` runs steps. It resolves when it is null again. */
   gate: Promise<void> | null = null;
 
-  constructor(fetch: (missing: Missing, forChange: boolean) => Promise<void>, leases: AttemptsLeases, handOver?: HandOver) {
+  constructor(fetch: (missing: Needed, forChange: boolean) => Promise<void>, leases: AttemptsLeases, handOver?: HandOver) {
     this.#handOver = handOver;
     this.#fetch = fetch;
     this.#leases = leases;
@@ -124,13 +123,21 @@ export class Attempts {
     if (reason instanceof MustWait && reason.isLong) this.#leases.done(operation);
     if (reason instanceof MustWait) return this.#wakeable(reason.until());
     if (reason instanceof NotLeased && !this.#comesAlong(reason, operation, attempt)) return this.#leases.acquire(operation, reason);
+    const missing = this.#neededOf(reason);
     if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
-    else if (!operation.hasPinned(inodeOfRecord(reason.missing))) {
+    else if (!operation.hasPinned(inodeOfRecord(missing))) {
       // Its lease may be gone by now, and a fetch would wait for it out of order.
-      return this.#leases.acquire(operation, new NotLeased("read", reason.missing));
+      return this.#leases.acquire(operation, new NotLeased("read", missing));
     }
     // A fetch for a change joins no prefetch, which would wait for the gate.
-    await this.#wakeable(this.#fetch(reason.missing, isAhead || (reason instanceof NotLeased && reason.mode === "write")));
+    await this.#wakeable(this.#fetch(missing, isAhead || (reason instanceof NotLeased && reason.mode === "write")));
+  }
+
+  /** The shared lease was enough for the step. A fetch for more would wait for its own pin. */
+  #neededOf(reason: NotCached | NotLeased): Needed {
+    const { missing } = reason;
+    const isShared = reason instanceof NotCached && missing.kind !== "dirent" && this.#leases.isShared(missing.ino);
+    return isShared ? { ...missing, mayShare: true } : missing;
   }
 
   /** Runs the steps that wait again. One may do without what it waits for, if that is dark now. */
@@ -151,7 +158,7 @@ export class Attempts {
    * for, or that somebody else was faster than.
    */
   #comesAlong({ missing, mode, ino }: NotLeased, { pinned }: Operation, attempt: number): boolean {
-    const isFetched = !isSlotKey(ino) && mode !== "shared" && (mode === "read" || missing.kind !== "xattr");
+    const isFetched = !isSlotKey(ino) && (mode === "read" || missing.kind !== "xattr");
     return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
   }
 
@@ -191,7 +198,7 @@ function reasonToWait(reason: unknown): Reason {
 }
 
 function toChange(reason: Reason): Reason {
-  if (!(reason instanceof NotLeased) || reason.mode === "shared") return reason;
+  if (!(reason instanceof NotLeased)) return reason;
   const changed = new NotLeased("write", reason.missing);
   changed.holdsPages = reason.holdsPages;
   return changed;

@@ -80,6 +80,7 @@ export class CommandRunner {
     this.#handOver = parts.handOver;
     this.#isReadOnly = options.isReadOnly;
     parts.state.onUse = (ino) => this.#use(ino);
+    parts.state.isParent = (ino) => this.#running !== null && changesNamesIn(this.#running.command, ino);
     parts.state.onName = (parent, name, ino) => {
       if (this.#running !== null) noteName(this.#running.basis, this.#running.command, parent, name, ino);
     };
@@ -173,7 +174,8 @@ export class CommandRunner {
    * Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that
    * names the command.
    */
-  apply(command: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
+  apply(plain: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
+    const command = this.#marked(plain);
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
     this.#isCrossing = false;
     if (command.type === "makeNode") this.#use(command.ino);
@@ -182,6 +184,12 @@ export class CommandRunner {
     this.#applyAs(command, this.#durability.lastSeq + 1);
     if (!isAtimeUpdate(command)) this.#announce(command, this.#durability.lastSeq + 1, 0);
     this.#submit(command, payload, spaceBytes, basis);
+  }
+
+  #marked(command: ClientCommand): ClientCommand {
+    if (!("parent" in command)) return command;
+    const isShared = this.#state.isShared(command.parent) || (command.type === "rename" && this.#state.isShared(command.newParent));
+    return isShared ? { ...command, isConcurrent: true } : command;
   }
 
   /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
@@ -263,6 +271,11 @@ export class CommandRunner {
     while (!this.#durability.hasRoom) await this.#durability.whenRoom();
     return value;
   }
+}
+
+/** A command fails by the names alone if it would also move, link or remove this directory. */
+function changesNamesIn(command: ClientCommand, ino: InodeNumber): boolean {
+  return "parent" in command && (command.parent === ino || (command.type === "rename" && command.newParent === ino));
 }
 
 function withdrawn(): Error {

@@ -9,6 +9,7 @@
  */
 import { isSlotKey, slotOfKey } from "@cfs/core";
 import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
+import { nameKeyOf } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import { compareKeys, Pins } from "../cache/pins.ts";
 import type { Operation } from "../cache/pins.ts";
@@ -22,17 +23,23 @@ import { Recalls } from "./recalls.ts";
 import type { GivingBack } from "./recalls.ts";
 import { Turns } from "./turns.ts";
 
+/**
+ * `mayShare` with an inode or an attribute: a shared lease will do. With a name: its directory is
+ * shared, so the name has a lease of its own.
+ */
+export type Needed = Missing & { readonly mayShare?: boolean };
+
 /** Thrown by a step before its first change: it runs again when the mount has the lease. */
 export class NotLeased extends Error {
   override readonly name: string = "NotLeased";
   readonly ino: InodeNumber;
   readonly mode: HeldMode;
   /** The record that was wanted: fetching it brings a lease to read along. */
-  readonly missing: Missing;
+  readonly missing: Needed;
   /** The kernel holds pages locked until the operation has run. */
   holdsPages = false;
 
-  constructor(mode: HeldMode, missing: Missing) {
+  constructor(mode: HeldMode, missing: Needed) {
     super("not leased");
     this.ino = inodeOfRecord(missing);
     this.mode = mode;
@@ -40,9 +47,10 @@ export class NotLeased extends Error {
   }
 }
 
-/** The inode whose lease covers the record. */
-export function inodeOfRecord(missing: Missing): InodeNumber {
-  return missing.kind === "dirent" ? missing.parent : missing.ino;
+/** The inode whose lease covers the record. The key of a name counts as one. */
+export function inodeOfRecord(missing: Needed): InodeNumber {
+  if (missing.kind !== "dirent") return missing.ino;
+  return missing.mayShare === true ? (nameKeyOf(missing.parent, missing.name) as InodeNumber) : missing.parent;
 }
 
 export interface LeasesParts extends GivingBack {
@@ -111,6 +119,15 @@ export class Leases {
 
   isShared(key: LeaseKey): boolean {
     return this.#held.get(key)?.mode === "shared";
+  }
+
+  /** Of the lease on exactly this key. */
+  numberOf(key: LeaseKey): number | undefined {
+    return this.#held.get(key)?.number;
+  }
+
+  stopSharing(key: LeaseKey): void {
+    if (this.isShared(key)) this.#recalls.stopSharing(key);
   }
 
   /** As `isTrueSince`, for what a shared lease proves. */
@@ -260,7 +277,7 @@ export class Leases {
    */
   async acquire(operation: Operation, missing: NotLeased): Promise<void> {
     const { needs, pinned } = operation;
-    const first = operation.need(missing.ino, missing.mode);
+    const first = operation.need(missing.ino, missing.mode, missing.missing.mayShare === true && missing.missing.kind !== "dirent");
     for (const key of [...pinned]) if (compareKeys(key, first) >= 0) this.#unpin(operation, key);
     for (const [key, mode] of [...needs].toSorted(([one], [other]) => compareKeys(one, other))) {
       while (!pinned.has(key)) await this.#pin(operation, key, mode);
@@ -270,7 +287,7 @@ export class Leases {
   async #pin(operation: Operation, key: LeaseKey, mode: HeldMode): Promise<void> {
     const [recall] = this.#recalls.inTheWay(key, operation);
     if (recall !== undefined) return recall.given.promise;
-    if (this.#held.covering(key, mode) !== undefined) return this.#pinNow(operation, key);
+    if (this.#serves(operation, key, mode)) return this.#pinNow(operation, key);
     // This wait can take days. Other mounts must get what the operation has pinned.
     if (this.#parts.isDark?.(key) === true) this.done(operation);
     const waiting = { operation, key, mode, isPinned: Promise.withResolvers<void>() };
@@ -279,10 +296,14 @@ export class Leases {
     try {
       // The lease may come along with something else that was asked for before. The answer to this
       // question may then wait for others, who wait until this operation has run.
-      await Promise.race([this.#parts.take([wanted]), waiting.isPinned.promise]);
+      await Promise.race([this.#parts.take([operation.mayShare(key) ? { ...wanted, mayShare: true } : wanted]), waiting.isPinned.promise]);
     } finally {
       this.#waiting.delete(waiting);
     }
+  }
+
+  #serves(operation: Operation, key: LeaseKey, mode: HeldMode): boolean {
+    return this.#held.covering(key, mode) !== undefined || (operation.mayShare(key) && this.isShared(key));
   }
 
   #pinNow(operation: Operation, key: LeaseKey): void {
@@ -353,7 +374,7 @@ export class Leases {
       this.#regained(lease, before !== undefined);
     }
     for (const { operation, key, mode, isPinned } of this.#waiting) {
-      if (this.#held.covering(key, mode) === undefined || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;
+      if (!this.#serves(operation, key, mode) || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;
       this.#pinNow(operation, key);
       isPinned.resolve();
     }

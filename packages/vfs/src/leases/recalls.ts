@@ -205,6 +205,11 @@ export class Recalls {
     }
   }
 
+  /** Gives a shared lease back unasked, also that of an open directory. */
+  stopSharing(key: LeaseKey): void {
+    this.#begin(key, "none", false);
+  }
+
   /** The numbers of these leases begin anew. */
   claimed(within: (key: LeaseKey) => boolean): void {
     for (const key of this.#early.keys()) if (within(key)) this.#early.delete(key);

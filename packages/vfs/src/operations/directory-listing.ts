@@ -218,7 +218,7 @@ export class DirectoryListing {
   ): boolean {
     const { name, ino, kind } = entry;
     const cookie = cookieOf(entry.cookie, next);
-    const withEntry = listing.withAttributes && inode !== null;
+    const withEntry = listing.withAttributes && inode !== null && !this.#state.isShared(ino);
     if (!listing.take({ name, ino, kind, cookie, entry: withEntry ? this.#entries.of(inode) : null })) return false;
     if (withEntry) this.#references.addLookup(ino);
     listing.cookie = entry.cookie;

@@ -100,25 +100,30 @@ export class Tree {
 
   /** Any inode, inside a step. */
   inodeOf(ino: InodeNumber): Inode {
-    const inode = this.#state.inode(ino);
-    if (inode === null) throw quickError("STALE_HANDLE", "it has been removed");
-    return inode;
+    return existing(this.#state.inode(ino));
+  }
+
+  /** The same, but the times and counts of a shared directory lag. */
+  rightsOf(ino: InodeNumber): Inode {
+    return existing(this.#state.rights(ino));
   }
 
   mustHaveAccess(inode: Inode, caller: Caller, mask: number): void {
     if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", "its permissions do not allow that");
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller, dark?: Remote["dark"]): Awaitable<Entry> {
+  lookup(parent: InodeNumber, name: Name, caller: Caller, isForKernel = false, dark?: Remote["dark"]): Awaitable<Entry> {
     return this.#attempts.run(() =>
-      dark?.isEmpty === false ? this.#lookUpBeside(dark, parent, name, caller) : this.#counted(this.find(parent, name, caller)),
+      dark?.isEmpty === false
+        ? this.#lookUpBeside(dark, parent, name, caller)
+        : this.#counted(this.find(parent, name, caller, isForKernel)),
     );
   }
 
   /** See `Vfs.lookup`. A kernel that knows the directory only asks again, and holds no lock. */
   #lookUpBeside(dark: NonNullable<Remote["dark"]>, parent: InodeNumber, name: Name, caller: Caller): Entry {
     try {
-      return this.#counted(this.find(parent, name, caller));
+      return this.#counted(this.find(parent, name, caller, true));
     } catch (reason) {
       if (!(reason instanceof NotLeased) || !dark.has(reason.ino) || name === "..") throw reason;
       if (this.#state.dirent(parent, name)?.kind !== "directory" || this.#references.lookupCount(reason.ino) > 0) throw reason;
@@ -145,18 +150,18 @@ export class Tree {
     return inode !== null && !isImmutable(inode) && !inode.xattrNames.includes(name);
   }
 
-  /** The inode behind a name, inside a step. */
-  find(parent: InodeNumber, name: Name, caller: Caller): Inode {
-    const directory = this.inodeOf(parent);
+  /** The inode behind a name, inside a step. `mayLag`: as with `rightsOf`. */
+  find(parent: InodeNumber, name: Name, caller: Caller, mayLag = false): Inode {
     // An NFS export and open_by_handle_at(2) ask like that for an inode of any kind.
-    if (name === ".") return directory;
+    if (name === ".") return this.inodeOf(parent);
+    const directory = this.rightsOf(parent);
     if (directory.kind !== "directory") throw quickError("NOT_DIRECTORY", `${name} would lie in a ${directory.kind}`);
     if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
     this.mustHaveAccess(directory, caller, mayExecute);
     if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
-    const inode = this.#state.inode(dirent.ino);
+    const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.inode(dirent.ino);
     if (inode !== null) return inode;
     // The server refused a command that we had taken for done: what we know of this directory is
     // wrong.
@@ -164,11 +169,13 @@ export class Tree {
     throw new NotCached({ kind: "inode", ino: parent, withInline: false });
   }
 
-  getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
+  getAttributes(ino: InodeNumber, isExact = true, isForRights?: () => boolean): Awaitable<Entry> {
+    let mayLag: boolean | undefined;
     let asksLeft = isExact ? 2 : 0;
     let askedSeq: number | undefined;
     return this.#attempts.run(() => {
-      const inode = this.inodeOf(ino);
+      if (isForRights !== undefined && this.#state.leasedInode(ino) === null) mayLag ??= isForRights();
+      const inode = mayLag === true ? this.rightsOf(ino) : this.inodeOf(ino);
       if (inode.isAllocatedStale && asksLeft-- > 0) {
         // The first fetch may join an older one. A file that has changed again gets a guess.
         const seq = this.#state.peekInode(ino)?.seq;
@@ -248,12 +255,12 @@ export class Tree {
 
   /** Then the command fails, and its error comes before that of a quota. */
   #isTaken(parent: InodeNumber, name: Name | null): boolean {
-    if (this.inodeOf(parent).kind !== "directory") return true;
+    if (this.rightsOf(parent).kind !== "directory") return true;
     return name !== null && (nameError(name) !== null || this.#state.dirent(parent, name) !== null);
   }
 
   #checkNew(parent: InodeNumber, kind: Inode["kind"], caller: Caller, advance?: QuotaAdvance): Charge {
-    const directory = this.inodeOf(parent);
+    const directory = this.rightsOf(parent);
     const bytes = inheritedBytes(this.#state, directory, kind);
     return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(directory, caller) }, bytes, advance);
   }
@@ -342,7 +349,7 @@ export class Tree {
     if (!hasXattrNamespace(name)) throw quickError("NOT_SUPPORTED", `${name} is in no namespace of attributes`);
     if (name.indexOf(".") === name.length - 1) throw quickError("INVALID", `${name} names no attribute`);
     return this.#attempts.run(() => {
-      const value = this.inodeOf(ino).xattrNames.includes(name) ? this.#state.xattr(ino, name) : null;
+      const value = this.rightsOf(ino).xattrNames.includes(name) ? this.#state.xattr(ino, name) : null;
       if (name === labelName && value !== null) this.#hasLabels = true;
       if (name === labelName && !this.#hasLabels) throw quickError("NOT_SUPPORTED", "no file here has a label");
       if (value === null) throw quickError("NO_DATA", `${name} of inode ${ino}`);
@@ -374,7 +381,7 @@ export class Tree {
 
   listXattr(ino: InodeNumber, caller: Caller): Awaitable<readonly string[]> {
     return this.#attempts.run(() => {
-      const names = this.inodeOf(ino).xattrNames;
+      const names = this.rightsOf(ino).xattrNames;
       const isHidden = (name: string): boolean => isOwnXattr(name) || (caller.uid !== 0 && name.startsWith("trusted."));
       return names.some(isHidden) ? names.filter((name) => !isHidden(name)) : names;
     });
@@ -382,7 +389,7 @@ export class Tree {
 
   access(ino: InodeNumber, mask: number, caller: Caller): Awaitable<void> {
     return this.#attempts.run(() => {
-      const inode = this.inodeOf(ino);
+      const inode = this.rightsOf(ino);
       if ((mask & mayWrite) !== 0 && this.#commands.isReadOnly && isWrittenHere(inode))
         throw quickError("READ_ONLY", "this mount is read-only");
       this.mustHaveAccess(inode, caller, mask);
@@ -393,6 +400,11 @@ export class Tree {
     this.#references.addLookup(inode.ino);
     return this.#entries.of(inode);
   }
+}
+
+function existing(inode: Inode | null): Inode {
+  if (inode === null) throw quickError("STALE_HANDLE", "it has been removed");
+  return inode;
 }
 
 /** Devices, pipes and sockets are written elsewhere, also on a read-only mount. */

@@ -4,6 +4,7 @@ import type { Logger } from "@cfs/core";
 import type { Attempts } from "../commands/attempts.ts";
 import type { InodeNumbers } from "../commands/inode-numbers.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
+import type { DirectoryShares } from "../leases/directory-shares.ts";
 import { forgetAllSlots } from "../leases/slot-forgetting.ts";
 import type { SlotForgettingParts } from "../leases/slot-forgetting.ts";
 import type { LoadMeter } from "../load-meter.ts";
@@ -19,6 +20,7 @@ export interface SessionEventsParts {
   readonly forgetting: SlotForgettingParts;
   readonly attempts: Pick<Attempts, "wake">;
   readonly content: Pick<FileContent, "directoryAtimes">;
+  readonly shares: Pick<DirectoryShares, "granted" | "recalled">;
   readonly numbers: InodeNumbers;
   readonly locks: FileLocks;
   readonly errors: LatchedErrors;
@@ -35,13 +37,14 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
   const { leases, references, durability } = forgetting;
   return {
     onLeases: (granted, isFresh) => {
+      parts.shares.granted(granted);
       leases.granted(granted);
       if (isFresh) numbers.addSlots(granted);
     },
     onClaimed: () => leases.voidAnswers(),
     onRecall: (lease) => {
       parts.content.directoryAtimes.sendUnder(lease.key);
-      leases.recall(lease);
+      leases.recall(parts.shares.recalled(lease));
     },
     onLeasesExpired: () => {
       logger.warn("the server has been away for longer than the lease, dropping all caches");

@@ -109,8 +109,8 @@ export class BrowsingVfs implements Vfs {
     return ino > 0 ? this.#live.forget(ino, count) : this.#past.nodes.forget(ino, count);
   }
 
-  getAttributes(ino: InodeNumber, isExact?: boolean): Awaitable<Entry> {
-    return ino > 0 ? this.#live.getAttributes(ino, isExact) : this.#past.getAttributes(ino);
+  getAttributes(ino: InodeNumber, isExact?: boolean, isForRights?: () => boolean): Awaitable<Entry> {
+    return ino > 0 ? this.#live.getAttributes(ino, isExact, isForRights) : this.#past.getAttributes(ino);
   }
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {

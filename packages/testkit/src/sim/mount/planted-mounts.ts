@@ -166,10 +166,10 @@ function sendNothingAgain(frames: readonly ReceivedFrame[]): readonly ReceivedFr
 function takeOldAnswers(session: SessionClient): void {
   const fetch = session.fetchInode.bind(session);
   const answers = new Map<string, ReturnType<typeof fetch>>();
-  session.fetchInode = async (ino, withInline, lease) => {
+  session.fetchInode = async (ino, withInline, ...rest) => {
     const key = `${ino} ${withInline}`;
     const before = answers.get(key);
-    const now = fetch(ino, withInline, lease);
+    const now = fetch(ino, withInline, ...rest);
     answers.set(
       key,
       now.then((inode) => structuredClone(inode)),

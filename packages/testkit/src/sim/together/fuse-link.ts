@@ -33,6 +33,7 @@ export interface KernelSide {
   /** Resolves when the kernel has acted on the message. */
   take(notification: Buffer): Promise<void>;
   readonly isWalkingPath: boolean;
+  readonly isCheckingRights: boolean;
 }
 
 export class FuseLink extends MemoryKernel {
@@ -52,6 +53,7 @@ export class FuseLink extends MemoryKernel {
       {
         beforeRequests: () => mounted.session.checkLeases(),
         isWalkingPath: () => kernel.isWalkingPath,
+        isCheckingRights: () => kernel.isCheckingRights,
         nextTurn: () => this.pass(0),
         seesThreads: true,
         kernelRelease: "6.18",

@@ -65,6 +65,7 @@ export class KernelCaches {
   readonly link: FuseLink;
   readonly root: KernelInode = new KernelInode(1n);
   isWalkingPath = false;
+  isCheckingRights = false;
   version = 0;
   readonly #sim: Simulation;
   readonly #inodes = new Map([[1n, this.root]]);
@@ -121,7 +122,9 @@ export class KernelCaches {
 
   /** A check of permissions. The program owns all files, so it needs no ACL. */
   async permit(inode: KernelInode): Promise<void> {
-    if (inode.untilUs <= this.#sim.nowUs) await this.attributesOf(inode);
+    if (inode.untilUs > this.#sim.nowUs) return;
+    this.isCheckingRights = true;
+    await this.attributesOf(inode).finally(() => (this.isCheckingRights = false));
   }
 
   async attributesOf(inode: KernelInode, handle: bigint | null = null): Promise<DecodedAttributes> {
