@@ -27,6 +27,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   sharded: 2,
   transaction: 6,
   cluster: 10,
+  writers: 12,
   failover: 14,
   dark: 4,
   snapshots: 5,

@@ -13,6 +13,7 @@ import { sitesFamily } from "./sites/sites-family.ts";
 import { fullFamily } from "./space/full-family.ts";
 import { tierFamily } from "./space/tier-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
+import { writersFamily } from "./writers/writers-family.ts";
 import { transactionFamily } from "./transaction/transaction-family.ts";
 import { yearsFamily } from "./years/years-family.ts";
 
@@ -24,6 +25,7 @@ export const families: readonly Family[] = [
   shardedFamily,
   transactionFamily,
   clusterFamily,
+  writersFamily,
   failOverFamily,
   darkFamily,
   snapshotsFamily,

@@ -82,6 +82,8 @@ export class MountNode {
   ids: IdRange | null = null;
   /** It greets as a mount of release 0.2.0. */
   isEarlier = false;
+  /** False: it shares directories and files only as a mount of release 0.3.0 does. */
+  sharesWork = true;
   /** It greets as a mount with a write-back cache. */
   isAlone = false;
   /** The last one to each server. */
@@ -117,12 +119,13 @@ export class MountNode {
   async #connect(server: number, signal: AbortSignal): Promise<Connection> {
     const connection = await this.#parts.wires.connect(this.process, server, "Session", signal);
     this.#connections.set(server, connection);
-    if (!this.isEarlier) return connection;
+    if (!this.isEarlier && this.sharesWork) return connection;
     const send = connection.send.bind(connection);
     connection.send = (frame, ...rest) => {
       const first = decodeClientMessage(frame.head);
       connection.send = send;
-      send(first.type === "hello" ? { ...frame, head: encodeClientMessage({ ...first, knowsRoutes: false }) } : frame, ...rest);
+      const abilities = { knowsRoutes: !this.isEarlier, sharesWork: this.sharesWork };
+      send(first.type === "hello" ? { ...frame, head: encodeClientMessage({ ...first, ...abilities }) } : frame, ...rest);
     };
     return connection;
   }
@@ -135,6 +138,7 @@ export class MountNode {
     const logger = this.#parts.logger(process.id);
     const session = await this.#open(clock, machineClock, logger);
     session.sender = simSender({ ...this.#parts, process, session, clock, logger });
+    if (!this.sharesWork) Object.defineProperty(session, "sharesWork", { get: () => false, set: () => undefined });
     rules.session(session);
     const cache = rules.cache?.({ sim, process, session, clock, logger, random: this.#parts.random.fork(`cache ${process.life}`) });
     const direct = this.#parts.plan.hasUsualSizes === true && { reader: simReader({ ...this.#parts, process, session, clock, logger }) };

@@ -8,7 +8,7 @@ import type { OpenEngine } from "@cfs/engine/testing";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
-import type { ContentCache } from "@cfs/vfs";
+import type { ContentCache, Invalidation } from "@cfs/vfs";
 
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
@@ -43,6 +43,8 @@ export interface MountRules {
   readonly sharing: (sharing: Sharing) => void;
   /** The session of each life of a mount, before a vfs uses it. */
   readonly session: (session: SessionClient) => void;
+  /** What a simulated kernel is not told to forget. Default: nothing. */
+  readonly hiddenFromKernel?: readonly Invalidation["kind"][];
   /** The cache of each life of a mount. Default: none. */
   readonly cache?: (mount: CachingMount) => ContentCache | undefined;
 }

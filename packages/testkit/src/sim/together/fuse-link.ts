@@ -23,9 +23,10 @@ export class CallError extends Error {
   /** The first code of cfs with that errno. */
   readonly code: string;
 
-  constructor(errno: number) {
-    super(Object.entries(errnoByCode).find(([, number]) => number === errno)?.[0] ?? `errno ${errno}`);
-    this.code = this.message;
+  constructor(errno: number, request = "the check of a name") {
+    const code = Object.entries(errnoByCode).find(([, number]) => number === errno)?.[0] ?? `errno ${errno}`;
+    super(`${request} has failed with ${code}`);
+    this.code = code;
   }
 }
 
@@ -73,7 +74,7 @@ export class FuseLink extends MemoryKernel {
   async ask(name: keyof typeof opcode, nodeid: bigint, ...fields: readonly Field[]): Promise<Buffer> {
     this.tell(name, nodeid, ...fields);
     const reply = await new Promise<KernelReply>((resolve) => this.#waiting.set(this.#unique, resolve));
-    if (reply.error !== 0) throw new CallError(-reply.error);
+    if (reply.error !== 0) throw new CallError(-reply.error, `${name} of ${nodeid}`);
     return reply.body;
   }
 

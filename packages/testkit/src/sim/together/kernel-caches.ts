@@ -120,11 +120,11 @@ export class KernelCaches {
     inode.isWritten = true;
   }
 
-  /** A check of permissions. The program owns all files, so it needs no ACL. */
-  async permit(inode: KernelInode): Promise<void> {
-    if (inode.untilUs > this.#sim.nowUs) return;
+  /** A check of permissions. The program owns all files, so it needs no ACL. Returns the mode. */
+  async permit(inode: KernelInode): Promise<number> {
+    if (inode.attributes !== null && inode.untilUs > this.#sim.nowUs) return inode.attributes.mode;
     this.isCheckingRights = true;
-    await this.attributesOf(inode).finally(() => (this.isCheckingRights = false));
+    return (await this.attributesOf(inode).finally(() => (this.isCheckingRights = false))).mode;
   }
 
   async attributesOf(inode: KernelInode, handle: bigint | null = null): Promise<DecodedAttributes> {

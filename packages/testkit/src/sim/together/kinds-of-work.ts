@@ -16,7 +16,7 @@ const noise = createHash("shake128", { outputLength: 2 << 20 }).digest();
 const smallBytes = 3_901;
 const mediumBytes = 20_000;
 
-function contentOf(number: number, sizeBytes: number): Buffer {
+export function contentOf(number: number, sizeBytes: number): Buffer {
   const begin = (number * 4_099) % (noise.length - sizeBytes);
   return noise.subarray(begin, begin + sizeBytes);
 }

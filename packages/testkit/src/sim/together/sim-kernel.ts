@@ -5,6 +5,7 @@
  * Paths have no leading slash, and "" is the root. A failed call rejects with a CallError.
  */
 import { errnoByCode } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { decodeDirectory, decodeEntry, openFlag, openReply, setattrValid } from "@cfs/fuse/testing";
 import type { DecodedAttributes } from "@cfs/fuse/testing";
 
@@ -44,10 +45,20 @@ export class SimKernel {
     return this.#call(async () => this.caches.attributesOf(await this.#find(path)));
   }
 
-  open(path: string, mode: OpenMode): Promise<KernelFile> {
+  /** As the servers number it. Not for the root. */
+  inodeOf(path: string): Promise<InodeNumber> {
+    return this.#call(async () => Number((await this.#find(path)).nodeid) as InodeNumber);
+  }
+
+  /** The mode by which a path through this directory is judged. */
+  searchMode(path: string): Promise<number> {
+    return this.#call(async () => this.#search(await this.#find(path)));
+  }
+
+  open(path: string, mode: OpenMode, permissions = 0o644): Promise<KernelFile> {
     const [{ caches }, flags] = [this, flagsByMode[mode]];
     return this.#call(async () => {
-      const found = (flags & creates) === 0 ? await this.#find(path) : await this.#create(path, flags);
+      const found = (flags & creates) === 0 ? await this.#find(path) : await this.#create(path, flags, permissions);
       if (found instanceof KernelFile) return found;
       if ((flags & exclusive) !== 0) throw new CallError(errnoByCode.EXISTS);
       await caches.permit(found);
@@ -86,9 +97,9 @@ export class SimKernel {
     return this.#call(() => this.#add(path, (parent, name) => this.caches.link.ask("mkdir", parent, [4, 0o755], [4, 0], name)));
   }
 
-  link(from: string, to: string): Promise<void> {
+  link(from: string | KernelFile, to: string): Promise<void> {
     return this.#call(async () => {
-      const { nodeid } = await this.#find(from);
+      const { nodeid } = typeof from === "string" ? await this.#find(from) : from.inode;
       await this.#add(to, (parent, name) => this.caches.link.ask("link", parent, [8, nodeid], name));
     });
   }
@@ -188,7 +199,7 @@ export class SimKernel {
     });
   }
 
-  async #create(path: string, flags: number): Promise<KernelInode | KernelFile> {
+  async #create(path: string, flags: number, permissions: number): Promise<KernelInode | KernelFile> {
     const { caches } = this;
     const [directory, name] = await this.#walk(path);
     const lookup = (): Promise<KernelInode | null> => caches.lookup(directory, name, this.#isRetry || (flags & exclusive) !== 0);
@@ -198,7 +209,7 @@ export class SimKernel {
       await caches.permit(directory);
       const found = await lookup();
       if (found !== null) return found;
-      const reply = await caches.link.ask("create", directory.nodeid, [4, flags], [4, 0o100644], [8, 0], name);
+      const reply = await caches.link.ask("create", directory.nodeid, [4, flags], [4, 0o100000 | permissions], [8, 0], name);
       const made = caches.enter(directory, name, decodeEntry(reply), Infinity) as KernelInode;
       caches.namesChanged(directory);
       return new KernelFile(caches, made, flags, reply.subarray(128));
@@ -233,9 +244,13 @@ export class SimKernel {
   async #walk(path: string): Promise<[KernelInode, string]> {
     const at = path.lastIndexOf("/");
     const directory = await this.#find(path.slice(0, Math.max(0, at)));
-    this.caches.isWalkingPath = true;
-    await this.caches.permit(directory).finally(() => (this.caches.isWalkingPath = false));
+    await this.#search(directory);
     return [directory, path.slice(at + 1)];
+  }
+
+  #search(directory: KernelInode): Promise<number> {
+    this.caches.isWalkingPath = true;
+    return this.caches.permit(directory).finally(() => (this.caches.isWalkingPath = false));
   }
 
   async #find(path: string): Promise<KernelInode> {
