@@ -43,6 +43,7 @@ test("know after a few questions which names are free, though they change the di
   const mounts = [new Mounted({ server }), new Mounted({ server })];
   let questions = 0;
   for (const { remote } of mounts) {
+    remote.sharesWork = false;
     const fetchDirent = remote.fetchDirent.bind(remote);
     remote.fetchDirent = (...what) => {
       questions++;

@@ -158,11 +158,10 @@ export class OpenFiles {
     });
   }
 
+  /** It collects the changes of other mounts, because an fsync of the handle must cover them. */
   openDirectory(ino: InodeNumber, caller: Caller): Awaitable<OpenFile> {
     return this.#attempts.run(() => {
-      // A program may only want to sync it, or to name files by it. A listing collects later.
-      const isShared = this.#leases.isShared(ino);
-      const inode = isShared ? this.#tree.rightsOf(ino) : this.#tree.inodeOf(ino);
+      const inode = this.#tree.inodeOf(ino);
       if (inode.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${ino} is a ${inode.kind}`);
       this.#tree.mustHaveAccess(inode, caller, mayRead);
       const opened = this.directories.open((handle) => ({
@@ -174,11 +173,7 @@ export class OpenFiles {
         ahead: null,
       }));
       this.#references.addOpen(ino);
-      return {
-        handle: opened.handle,
-        keepCache: !isShared && this.#hasPages(ino, caller) && !this.#content.isAtimeDue(inode),
-        direct: false,
-      };
+      return { handle: opened.handle, keepCache: this.#hasPages(ino, caller) && !this.#content.isAtimeDue(inode), direct: false };
     });
   }
 

@@ -4,7 +4,7 @@
  * Those of the driver are its own (`@cfs/replication/testing`). The others replace one method of
  * what the server or a mount of one life uses, or change the order in which messages leave.
  */
-import { assert } from "@cfs/core";
+import { assert, isNameKey } from "@cfs/core";
 import type { ClientId, GrantedLease } from "@cfs/core";
 import { driverRulesWithBug } from "@cfs/replication/testing";
 import type { Shard } from "@cfs/replication";
@@ -60,6 +60,10 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   fileLeaseSurvivesUnlink: { session: fileLeaseSurvivesUnlink },
   /** A release passes commands that use what it gives back. */
   releaseAlwaysAhead: { session: releaseAlwaysAhead },
+  /** The next mount gets a name before the change of that name has arrived. */
+  releaseNamesAhead: { session: releaseNamesAhead },
+  /** A mount goes on in a directory after it has given its shared lease back. */
+  sharedLeaseSurvives: { session: sharedLeaseSurvives },
   /** The server never hears of the lease on a new file. */
   newFilesHaveNoLease: { session: (session) => void (session.keepLeases = nothing) },
   /** A mount takes for durable what it has only sent. */
@@ -200,6 +204,21 @@ function fileLeaseSurvivesUnlink(session: SessionClient): void {
 function releaseAlwaysAhead(session: SessionClient): void {
   const release = session.releaseLease.bind(session);
   session.releaseLease = (lease, openFiles, details) => release(lease, openFiles, { kept: [], ...details, isAhead: true });
+}
+
+function releaseNamesAhead(session: SessionClient): void {
+  const release = session.releaseLease.bind(session);
+  session.releaseLease = (lease, openFiles, details) =>
+    release(lease, openFiles, isNameKey(lease.key) ? { kept: [], ...details, isAhead: true } : details);
+}
+
+function sharedLeaseSurvives(session: SessionClient): void {
+  const fetch = session.fetchName.bind(session);
+  session.fetchName = async (parent, ...rest) => {
+    const answer = await fetch(parent, ...rest);
+    session.releaseLease({ key: parent, mode: "none", number: answer.leaseNumber }, []);
+    return answer;
+  };
 }
 
 function trustTheWire(session: SessionClient): void {

@@ -1,0 +1,45 @@
+/** What calls wait for while many mounts change different names of one directory. */
+import { expect, test } from "vitest";
+
+import { sharedDirectory } from "./kinds-of-work.ts";
+import type { SimKernel } from "./sim-kernel.ts";
+import { WaitBed } from "./wait-bed.ts";
+import type { Waits } from "./wait-bed.ts";
+
+/** The averages include the first calls, in which the mounts meet and connect. */
+function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers }: Waits): void {
+  expect.soft(roundTrips, `round trips of ${step}`).toBeLessThanOrEqual(1.05);
+  for (const [name, count] of Object.entries({ recalls, commits, timers })) expect.soft(count, `${name} of ${step}`).toBeLessThanOrEqual(0.05);
+}
+
+test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", async (mountCount) => {
+  const steps = await sharedDirectory(await WaitBed.open({ mountCount }), 400);
+  for (const [step, waits] of Object.entries(steps)) expectOneRoundTrip(step, waits);
+});
+
+test.each([4, 16])("%i mounts that have met wait for nothing but their lookups", async (mountCount) => {
+  const bed = await WaitBed.open({ mountCount });
+  const first = bed.kernel(0);
+  const step = (callCount: number, call: (kernel: SimKernel, path: string) => Promise<unknown>, count = 40): Promise<Waits> =>
+    bed.measure((counted) =>
+      Promise.all(
+        bed.kernels.map(async (kernel, rank) => {
+          for (let at = 0; at < count; at++) {
+            await counted(kernel, () => call(kernel, `a/b/c/${rank}-${at}`), callCount);
+            await kernel.caches.link.pass(500);
+          }
+        }),
+      ),
+    );
+  for (const path of ["a", "a/b", "a/b/c"]) await bed.run(() => first.mkdir(path));
+  await step(1, (kernel, path) => kernel.writeFile(`${path}.first`, Buffer.alloc(1)));
+  await step(1, (kernel, path) => kernel.writeFile(`${path}.second`, Buffer.alloc(1)), 5);
+  const publish = await step(2, async (kernel, path) => {
+    await kernel.writeFile(`${path}.draft`, Buffer.alloc(1));
+    await kernel.rename(`${path}.draft`, path);
+  });
+  expect(publish).toMatchObject({ roundTrips: 1, recalls: 0, commits: 0, timers: 0 });
+  expectOneRoundTrip("mkdir", await step(1, (kernel, path) => kernel.mkdir(`${path}.d`)));
+  expect((await bed.run(() => first.stat("a/b/c"))).nlink).toBe(2 + 40 * mountCount);
+  expect(await bed.run(() => first.list("a/b/c"))).toHaveLength(125 * mountCount);
+});
