@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { idsOf, isDying } from "./callers.ts";
+import { idsOf, isCheckingRights, isDying, rightsInStack } from "./callers.ts";
 
 test("a process is not dying because of a signal that it handles or that stops it; one outside or gone is not seen", async () => {
   const child = spawn("sleep", ["60"]);
@@ -30,4 +30,13 @@ test("the ids of a thread are those that it uses for files", async () => {
   onTestFinished(() => void child.kill("SIGKILL"));
   await once(child.stdout, "data");
   expect(idsOf(child.pid ?? 0)).toEqual({ uid: 1234, gid: 5678 });
+});
+
+test("only a stack that shows a check of permissions counts as one", () => {
+  const verdictOf = (...names: string[]): boolean | null => rightsInStack(names.map((name) => `[<0>] ${name}+0x1/0x2\n`).join(""));
+  expect(verdictOf("fuse_do_getattr", "fuse_permission", "link_path_walk", "vfs_statx")).toBe(true);
+  expect(verdictOf("fuse_update_get_attr", "vfs_getattr_nosec", "vfs_statx")).toBe(false);
+  expect(verdictOf("fuse_update_get_attr", "fuse_readdir")).toBe(false);
+  expect(verdictOf()).toBeNull();
+  expect([0, process.pid, 2 ** 23].map(isCheckingRights)).toEqual([false, false, false]);
 });

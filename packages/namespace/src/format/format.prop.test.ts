@@ -52,6 +52,9 @@ const trashCommands = fc.oneof(
     return { type: "link", restores, ino, parent: ino, name: "b", ...change };
   }),
 );
+const concurrentCommands = arbitrary.commands
+  .filter(({ type }) => ["makeNode", "link", "unlink", "rename"].includes(type))
+  .map((command) => ({ ...command, isConcurrent: true }));
 const forms: Readonly<Record<string, Form>> = {
   inode: { values: arbitrary.inodes.map((inode) => ({ ...inode, inline: null })), encode: record.encodeInode, decode: record.decodeInode },
   dirent: {
@@ -110,6 +113,7 @@ const forms: Readonly<Record<string, Form>> = {
   feedSettings: { values: ofFeed.settings, ...feed.feedSettingsCodec },
   webhooks: { values: fc.array(ofFeed.webhooks), ...feed.webhooksCodec },
   feedCommand: { values: ofFeed.commands, encode: encodeCommand, decode: decodeCommand },
+  concurrentCommand: { values: concurrentCommands, encode: encodeCommand, decode: decodeCommand },
   trashCommand: { values: trashCommands, encode: encodeCommand, decode: decodeCommand },
   book: { values: arbitrary.transactionBooks, ...bookCodec },
   command: { values: arbitrary.commands, encode: encodeCommand, decode: decodeCommand },

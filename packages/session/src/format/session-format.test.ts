@@ -36,6 +36,10 @@ const lock = fc
 const cut = fc.integer({ min: 1, max: 2 ** 32 - 1 });
 const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
+  ino.map((key) => ({ kind: "lease", leases: [{ key, mode: "shared", number: 0, mayShare: true }] }) as const),
+  fc
+    .record({ parent: ino, name })
+    .map((place) => ({ kind: "dirent", ...place, withInline: true, lease: "writeAhead", mayShare: true, isWriter: true }) as const),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({
     kind: fc.constant("blockNames" as const),

@@ -217,3 +217,22 @@ test("a listing without leases mistrusts the inodes that another session can cha
   bed.ask(old, file(2), "write");
   expect([written(old)[0], written(bob)[1], written(ada)[0]]).toEqual([true, true, false]);
 });
+
+test.each([file(7), slot])("a request for key %i recalls all shared leases whole, also its own", (key) => {
+  const bed = new Bed();
+  for (const session of [ada, bob]) expect(bed.ask(session, file(7), "shared")).toMatchObject([{ key: file(7), mode: "shared" }]);
+  const granted = bed.ask(ada, key, "read");
+  expect(bed.recalls()).toMatchObject([ada, bob].map((session) => ({ session, key: file(7), mode: "none" })));
+  bed.release(bob, file(7));
+  expect(granted).toEqual([]);
+  bed.release(ada, file(7));
+  expect(granted).toHaveLength(1);
+});
+
+test("a tenant shares no directory with a session that would not wait for its names", () => {
+  const bed = new Bed();
+  bed.table.reaches.set(ada, { root: inodeNumber(7, slot), has: (ino) => ino === file(7), isRelated: () => true });
+  bed.ask(ada, file(7), "shared");
+  expect(bed.ask(bob, file(7), "shared")).toEqual([]);
+  expect(bed.recalls()).toMatchObject([{ session: ada, mode: "none" }]);
+});

@@ -73,7 +73,10 @@ test("a check of a path and other names wait for no other mount, and the kernel 
   sharing(async (directory, one, other) => {
     await other.vfs.lookup(rootInode, "all" as Name, root, true);
     one.remote.pause();
-    const entries = [await other.vfs.lookup(rootInode, "all" as Name, root, true), await other.vfs.getAttributes(directory, true, () => true)];
+    const entries = [
+      await other.vfs.lookup(rootInode, "all" as Name, root, true),
+      await other.vfs.getAttributes(directory, true, () => true),
+    ];
     for (const { validity } of entries) expect(validity).toEqual({ attributesMs: 0, entryMs: 0 });
     expect(other.vfs.missingNameMs(directory)).toBe(0);
     await other.make("own", newFile, directory);
@@ -177,7 +180,8 @@ test.each([1, 2, 3, 4])("calls on the same names all end, and the server refuses
       await mounts[0].vfs.setXattr(top, "user.note", Buffer.from("x"), 0, false, root);
       mounts[2].remote.sharesWork = seed > 1;
       await Promise.all([...mounts, ...mounts, ...mounts].map(program));
-      for (const mount of mounts) expect((await Promise.all(directories.map((ino) => mount.list(ino)))).flat()).toHaveLength(entryCount + 4);
+      for (const mount of mounts)
+        expect((await Promise.all(directories.map((ino) => mount.list(ino)))).flat()).toHaveLength(entryCount + 4);
     },
     seed % 2 === 0 ? { cache: { inodes: 12 } } : {},
   ),

@@ -9,7 +9,8 @@ import type { Waits } from "./wait-bed.ts";
 /** The averages include the first calls, in which the mounts meet and connect. */
 function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers }: Waits): void {
   expect.soft(roundTrips, `round trips of ${step}`).toBeLessThanOrEqual(1.05);
-  for (const [name, count] of Object.entries({ recalls, commits, timers })) expect.soft(count, `${name} of ${step}`).toBeLessThanOrEqual(0.05);
+  for (const [name, count] of Object.entries({ recalls, commits, timers }))
+    expect.soft(count, `${name} of ${step}`).toBeLessThanOrEqual(0.05);
 }
 
 test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", async (mountCount) => {
