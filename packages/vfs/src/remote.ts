@@ -231,7 +231,7 @@ export interface Remote extends Partial<QuotaRemote> {
 
   /** Default of `lease`: to read. For `mayShare` see `WantedLease`. */
   fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease, mayShare?: boolean): Promise<Inode | null>;
-  /** A name of a shared directory, with the lease on that name. A remote with `sharesWork` has it. */
+  /** A name of a shared directory, with the lease on that name. Only with `sharesWork`. */
   fetchName?(parent: InodeNumber, name: Name, wish: NameWish): Promise<FetchedName>;
   /** Null: no such name. The child comes without its inline data unless asked for. */
   fetchDirent(

@@ -32,7 +32,7 @@ export class SlotLeases {
   readonly #slot: number;
   readonly #reaches: Reaches;
   readonly #holders: Map<ClientId, Holder> = new Map();
-  /** Who has a lease on exactly this key. A grant must not cost more with each mount in the slot. */
+  /** Who has a lease on exactly this key. A grant must not look at each mount of the slot. */
   readonly #byKey: Map<LeaseKey, ClientId | Set<ClientId>> = new Map();
   #sharedCount = 0;
 

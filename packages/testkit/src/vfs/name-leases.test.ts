@@ -65,6 +65,7 @@ test.each(Object.entries(collectors))("%s sees a name that another mount has not
   sharing(async (directory, one, other, third) => {
     await third.vfs.access(directory, 1, root);
     await makeUnsent(one, directory, "new");
+    expect(third.vfs.leases.isShared(directory)).toBe(true);
     await Promise.all([check(third, directory), check(other, directory)]);
   }),
 );

@@ -127,7 +127,7 @@ export class DirectoryPrefetch {
 
   #isWorthIt(parent: InodeNumber, misses: number): boolean {
     const entryCount = this.#state.peekInode(parent)?.inode?.entryCount;
-    if (entryCount === undefined) return false;
+    if (entryCount === undefined || misses < (this.#state.shares?.missesMin(parent, entryCount) ?? 0)) return false;
     if (entryCount > this.#options.entriesMax && this.#options.fits?.(this.#state.held, entryCount) !== true) return false;
     return misses >= 2 + Math.floor(entryCount / this.#options.entriesPerMiss);
   }

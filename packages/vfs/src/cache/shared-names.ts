@@ -19,7 +19,7 @@ interface SharedName {
 interface LeasedNames {
   /** More than one only if their hashes are equal. */
   records: SharedName[];
-  /** The last command that has changed one. It outlives the records: the release must wait for it. */
+  /** The last command that has changed one. It outlives the records: the release waits for it. */
   seq: number;
 }
 

@@ -28,6 +28,10 @@ const abstainMs = 3_000;
 /** So many names after a change are asked for to write, and after a read with their content. */
 const writerNames = 16;
 const inlineNames = 256;
+/** To fetch a whole directory costs more than to ask for less than this part of its names. */
+const prefetchedPart = 1 / 6;
+/** A job stats, reads and deletes about as many files on a mount as it has made there. */
+const usesPerChange = 4;
 const directoriesMax = 1_024;
 
 interface Share {
@@ -47,6 +51,7 @@ export class DirectoryShares {
   readonly #directories: Map<LeaseKey, Share> = new Map();
   readonly #names: Map<LeaseKey, { isUsed: boolean; seq: number }> = new Map();
   readonly #inVain: RecentMap<LeaseKey, { readonly count: number; readonly atMs: number }> = new RecentMap(directoriesMax);
+  readonly #changeCounts: RecentMap<LeaseKey, number> = new RecentMap(directoriesMax);
   #cancelTick: (() => void) | null = null;
   #isClosed = false;
 
@@ -64,6 +69,15 @@ export class DirectoryShares {
   nextWish(directory: InodeNumber): Pick<NameWish, "isWriter" | "withInline"> {
     const share = this.#directories.get(directory);
     return { isWriter: share !== undefined && share.writerLeft-- > 0, withInline: share !== undefined && share.inlineLeft-- > 0 };
+  }
+
+  /**
+   * How many misses a prefetch should wait for. If each of many writers fetched the files of all,
+   * the work of the leader would grow with the square of their number.
+   */
+  missesMin(directory: InodeNumber, entryCount: number): number {
+    const [ownCount, evenCount] = [this.#changeCounts.get(directory) ?? 0, entryCount * prefetchedPart];
+    return ownCount >= evenCount ? 0 : Math.min(usesPerChange * ownCount, evenCount);
   }
 
   /** A program needs the content of a small file in the directory. */
@@ -96,6 +110,7 @@ export class DirectoryShares {
 
   changed(directory: InodeNumber, nameKey: LeaseKey, seq: number): void {
     this.#names.set(nameKey, { isUsed: true, seq });
+    this.#changeCounts.set(directory, (this.#changeCounts.get(directory) ?? 0) + 1);
     const share = this.#directories.get(directory);
     if (share === undefined) return;
     share.activeMs = this.#parts.clock.monotonicMs();

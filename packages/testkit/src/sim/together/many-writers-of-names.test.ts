@@ -16,6 +16,8 @@ function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers
 test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", async (mountCount) => {
   const steps = await sharedDirectory(await WaitBed.open({ mountCount }), 400);
   for (const [step, waits] of Object.entries(steps)) expectOneRoundTrip(step, waits);
+  // Many mounts would each fetch the files of all.
+  for (const { sent } of mountCount > 6 ? Object.values(steps) : []) expect(sent["directory"] ?? 0).toBeLessThan(0.002);
 });
 
 test.each([4, 16])("%i mounts that have met wait for nothing but their lookups", async (mountCount) => {
