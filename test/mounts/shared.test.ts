@@ -111,6 +111,10 @@ describe.skipIf(reason !== null)("several mounts", () => {
     expect(await said(program, [one, "7", "1500", "also", other])).toContain("right after");
   });
 
+  test("write their own records of one file, and see those of the others", async () => {
+    expect(await said("python3", [python("records.py"), "40", ...paths("records")])).toContain("all records are there");
+  });
+
   test("lose and tear no line that all append to one file", async () => {
     expect(await said("python3", [python("append.py"), "300", ...paths("lines")])).toContain("all lines are there");
   });

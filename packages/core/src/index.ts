@@ -157,3 +157,4 @@ export { TokenBucket } from "./token-bucket.ts";
 export { HostMeter } from "./host-meter.ts";
 export type { HostFigures } from "./host-meter.ts";
 export { limitReaders, parseGrace, parseKeep, parseKeepDaily, problemOfLimits } from "./typed-changes.ts";
+export { OwnedRanges } from "./owned-ranges.ts";

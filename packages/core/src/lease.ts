@@ -88,8 +88,9 @@ export interface Recall extends GrantedLease {
    * Only for slots. `split`: another mount wants one inode, so the mount may keep leases on single
    * inodes. `unused`: another mount works through the slot, so the mount reduces its leases on
    * inodes that are not open to `mode`. That is a hint, which nobody waits for, with number 0.
+   * `stake` is for a file, and has the number of a stake (docs/internals/stakes.md).
    */
-  readonly kind?: "split" | "unused";
+  readonly kind?: "split" | "unused" | "stake";
 }
 
 /** What a mount says beside the lease that it gives back. */

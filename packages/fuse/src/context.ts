@@ -67,6 +67,7 @@ export class Wait implements VfsWait {
   /** Whose call must end with any signal, and not only when its thread dies, is answered by the Vfs when it hears of the interrupt. */
   readonly endsWith: "death" | "any signal";
   isInterrupted = false;
+  isDirect = false;
   onInterrupt: (() => void) | null = null;
 
   constructor(endsWith: "death" | "any signal" = "death") {

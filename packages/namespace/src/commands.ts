@@ -168,6 +168,8 @@ export interface Write extends Change {
   readonly killSetId: boolean;
   /** The bytes are the inode's inline data moving to content; size and times stay. */
   readonly spill: boolean;
+  /** Other mounts write the file at the same time, so its times only rise. Rules version 11. */
+  readonly isShared?: true;
 }
 
 /** fallocate: reserve, punch, zero. */

@@ -75,7 +75,7 @@ export class MemoryServer {
       this.options,
     );
     this.unlinked = new UnlinkedFiles({ shards, sharing, logger: silentLogger });
-    this.sharing.leases.onRecall = (clientId, lease) => this.#remoteOf(clientId)?.recalled(lease);
+    this.sharing.recallBy((clientId, lease) => this.#remoteOf(clientId)?.recalled(lease));
     const { shardCount } = placement;
     const time = { sec: 1, nsec: 0 };
     for (let shard = 0; shard < shardCount; shard++)

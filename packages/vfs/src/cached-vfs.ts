@@ -10,7 +10,7 @@
  * thrown.
  */
 import type { CfsError, InodeNumber, Name } from "@cfs/core";
-import { setGid, setUid } from "@cfs/namespace";
+import { capabilityName, setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import type { CachedVfsHoldings } from "./cached-vfs-parts.ts";
 import type { StoredFile } from "./content-cache.ts";
@@ -197,6 +197,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   release(handle: number): Awaitable<void> {
     const file = this.openFiles.release(handle);
+    if (file !== null && !this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
     return file === null ? undefined : this.locks.release(file);
   }
 
@@ -223,7 +224,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   mayHaveSetId(ino: InodeNumber): boolean {
-    const inode = this.state.peekInode(ino)?.inode;
+    const inode = this.state.peekInode(ino)?.inode ?? this.stakes.inodeOf(ino);
     return !inode || (inode.mode & (setUid | setGid)) !== 0;
   }
 
@@ -284,6 +285,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
+    // The kernel asks before a write.
+    if (name === capabilityName && this.stakes.inodeOf(ino) !== null) return true;
     return !this.late.isPending && this.tree.lacksXattr(ino, name);
   }
 

@@ -20,7 +20,7 @@ import type {
   ReleaseDetails,
   WantedLease,
 } from "@cfs/core";
-import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
+import type { ClientCommand, Inode, Moment, NamedDirent, Placement, StakeAnswer, StakeRequest } from "@cfs/namespace";
 import type { Basis } from "./outages/basis.ts";
 import type { QuotaRemote } from "./quotas/quota-remote.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
@@ -205,6 +205,7 @@ export interface Remote extends Partial<QuotaRemote> {
   hurry(): void;
   /** One after the other. Resolves when this mount has all, which the listener hears before. */
   takeLeases(leases: readonly WantedLease[]): Promise<void>;
+  askStake?(request: StakeRequest): Promise<StakeAnswer>;
   /** Leases on inodes that this mount is making. */
   keepLeases(leases: readonly GrantedLease[]): void;
   /**
@@ -287,11 +288,13 @@ export interface Remote extends Partial<QuotaRemote> {
 export interface FileVersion {
   readonly ino: InodeNumber;
   readonly seq: number;
+  readonly inode?: { readonly sizeBytes: number } | null;
 }
 
 /** Gives what `Remote.read` gives, and may remember where the data of a version is stored. */
 export interface DataReader {
-  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult>;
+  /** `handle` tells readers apart. */
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Awaitable<ReadResult>;
 }
 
 export interface NameWish {

@@ -41,6 +41,8 @@ import { sessionEvents } from "./outages/session-events.ts";
 import { QuotaGate } from "./quotas/quota-gate.ts";
 import { quotasOf } from "./quotas/quota-remote.ts";
 import type { Remote } from "./remote.ts";
+import { StakedContent } from "./stakes/staked-content.ts";
+import { Stakes } from "./stakes/stakes.ts";
 import { inlinePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type { Invalidation } from "./vfs.ts";
@@ -72,6 +74,7 @@ export abstract class VfsAssembly {
   protected readonly ranges: FileRanges;
   protected readonly entries: Entries;
   readonly leases: Leases;
+  protected readonly stakes: Stakes;
   protected readonly forgetting: SlotForgettingParts;
   protected readonly shares: DirectoryShares;
   protected readonly locks: FileLocks;
@@ -106,22 +109,16 @@ export abstract class VfsAssembly {
     const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, commands, durability, pool });
+    const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
+    const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
+    const staked = new StakedContent({ stakes, remote, commands, runs, space, quotas, clock, invalidate: tell }, options);
     const content = new FileContent(
-      { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
-    const forgetting: SlotForgettingParts = (this.forgetting = {
-      remote,
-      state,
-      durability,
-      references,
-      entries,
-      leases,
-      clock,
-      invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
-    });
+    const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, invalidate: tell });
     [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
     [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
     this.recentStatistics = new RecentStatistics({ remote, durability, clock });
@@ -145,7 +142,7 @@ export abstract class VfsAssembly {
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
-    const told = { shares: this.shares, forgetting, attempts, permits, content, numbers, locks, errors, late, conflicts };
+    const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
     remote.listener = sessionEvents({ ...told, logger, invalidate, load });
   }
 

@@ -185,6 +185,8 @@ export interface WriteOptions {
   readonly killSetId: boolean;
   /** From the kernel's page cache, some time after the write(2). */
   readonly fromPageCache: boolean;
+  /** The kernel keeps the bytes in its page cache too. */
+  readonly fillsPages?: boolean;
   /** Whether the bytes go to the end of the file, and not to the offset. Default: as the file was opened. */
   readonly appends?: boolean;
   /** Who writes, where `killSetId` asks for its groups; default: who opened the file. */
@@ -197,6 +199,8 @@ export interface VfsWait {
   readonly isInterrupted: boolean;
   /** Called once when that happens later; set by whoever waits, at most one. */
   onInterrupt: (() => void) | null;
+  /** Of a read: its bytes go to a program, and into no cache. So it can do without a lease. */
+  readonly isDirect?: boolean;
 }
 
 /** A lock on the file of a handle. */

@@ -10,7 +10,7 @@ import { CfsError } from "@cfs/core";
 import type { FuseReads } from "@cfs/native";
 import type { PlannedSegment } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
-import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
+import { cutViews, FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
 import type { DataReader, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
 import { untilInterrupted } from "../until-interrupted.ts";
@@ -19,9 +19,11 @@ import { nativeReadBytesMax, NativeReads } from "./native-reads.ts";
 import { NodeFragments } from "./node-fragments.ts";
 import { PlanCache, windowBytes } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
-import { readRuns, runsOf } from "./planned-read.ts";
+import { piecesOf, readPieces } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
 import { ReadAhead } from "./read-ahead.ts";
+import { StrideAhead } from "./stride-ahead.ts";
+import type { FetchedSpans, Span } from "./stride-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "leaseLeftMs" | "welcomeCount">;
@@ -33,6 +35,7 @@ export class DirectReads implements DataReader {
   readonly #plans: PlanCache;
   readonly #reading: PlannedReadParts;
   readonly #ahead: ReadAhead;
+  readonly #strides: StrideAhead;
   readonly #pace: ReadPace;
   #native: NativeReads | null = null;
   #welcomeCount = 0;
@@ -59,6 +62,7 @@ export class DirectReads implements DataReader {
     });
     this.#reading = { reader, memory };
     this.#ahead = new ReadAhead({ plans: this.#plans, fetch: (window) => this.#fetchWhole(window), clock });
+    this.#strides = new StrideAhead({ fetch: (version, spans) => this.#fetchSpans(version, spans), clock });
   }
 
   /**
@@ -79,13 +83,22 @@ export class DirectReads implements DataReader {
     }));
   }
 
-  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Promise<ReadResult> {
     const { remote } = this.#parts;
-    if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
     // Servers that come back on copies of their drives use the numbers and places of segments
     // again.
     if (this.#welcomeCount !== remote.welcomeCount) this.#plans.clear();
     this.#welcomeCount = remote.welcomeCount;
+    const ahead = handle === undefined ? null : this.#strides.read(handle, version, { offsetBytes, lengthBytes });
+    if (ahead === null) return this.#readNow(version, offsetBytes, lengthBytes, wait);
+    return untilInterrupted(ahead, wait, (late) => late?.release()).then((range) =>
+      range === null ? this.#readNow(version, offsetBytes, lengthBytes, wait) : { ...range, lengthBytes },
+    );
+  }
+
+  #readNow(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    const { remote } = this.#parts;
+    if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
     return this.#readIn(this.#plans.use(version, offsetBytes, lengthBytes), offsetBytes, lengthBytes, wait);
   }
 
@@ -93,11 +106,11 @@ export class DirectReads implements DataReader {
     const { remote, logger } = this.#parts;
     const { ino } = window.version;
     const plan = window.plan instanceof Promise ? await untilInterrupted(window.plan, wait) : window.plan;
-    const runs = plan === null ? null : runsOf(plan, offsetBytes - window.beginBytes, lengthBytes);
-    if (runs === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
+    const pieces = plan === null ? null : piecesOf(plan, offsetBytes - window.beginBytes, lengthBytes);
+    if (pieces === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
     try {
       const ahead = this.#ahead.read(window, offsetBytes, lengthBytes);
-      const range = (ahead && (await ahead)) ?? (await readRuns(this.#reading, runs));
+      const range = (ahead && (await ahead)) ?? (await readPieces(this.#reading, pieces));
       if (lengthBytes <= nativeReadBytesMax && ahead === null) this.#native?.learn(window, plan ?? [], offsetBytes);
       this.readBytes += lengthBytes;
       return { lengthBytes, parts: range.parts, release: () => range.release() };
@@ -109,12 +122,37 @@ export class DirectReads implements DataReader {
   }
 
   async #fetchWhole({ plan }: PlanWindow): Promise<StoredRange | null> {
-    const runs = runsOf((await plan) ?? [], 0, windowBytes);
-    return runs && readRuns(this.#reading, runs).catch(() => null);
+    const pieces = piecesOf((await plan) ?? [], 0, windowBytes);
+    return pieces && readPieces(this.#reading, pieces).catch(() => null);
+  }
+
+  /** The serving node reads the spans that have no plan. */
+  async #fetchSpans(version: FileVersion, spans: readonly Span[]): Promise<FetchedSpans> {
+    const { remote } = this.#parts;
+    const windows = remote.hasOthers ? spans.map(({ offsetBytes, lengthBytes }) => this.#plans.use(version, offsetBytes, lengthBytes)) : [];
+    const plans = await Promise.all(windows.map(async ({ plan }) => plan));
+    const planned = spans.map(({ offsetBytes, lengthBytes }, at) => piecesOf(plans[at] ?? [], offsetBytes % windowBytes, lengthBytes));
+    const [direct, ...served] = await Promise.all([
+      readPieces(
+        this.#reading,
+        planned.flatMap((pieces) => pieces ?? []),
+      ).catch(() => null),
+      ...spans.map(async ({ offsetBytes, lengthBytes }, at) =>
+        planned[at] === null ? remote.read(version.ino, offsetBytes, lengthBytes).catch(() => null) : null,
+      ),
+    ]);
+    let directBytes = 0;
+    const found = spans.map(({ lengthBytes }, at) => {
+      if (planned[at] === null) return served[at]?.lengthBytes === lengthBytes ? served[at].parts : null;
+      return direct && cutViews(direct.parts, (directBytes += lengthBytes) - lengthBytes, lengthBytes);
+    });
+    this.readBytes += directBytes;
+    return { spans: found, release: () => [direct, ...served].forEach((range) => range?.release()) };
   }
 
   async close(): Promise<void> {
     this.#ahead.close();
+    this.#strides.close();
     await Promise.all([this.#source.close(), this.#native?.close()]);
   }
 }

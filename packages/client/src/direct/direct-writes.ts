@@ -73,8 +73,8 @@ export class DirectWrites implements SegmentSender {
     return this.#parts.clock.monotonicMs() < this.#restEndsMs;
   }
 
-  takes(lengthBytes: number): boolean {
-    return lengthBytes >= this.#writeBytesMin && this.#parts.remote.hasOthers && !this.#isResting;
+  takes({ lengthBytes, isShared }: Parameters<SegmentSender["takes"]>[0]): boolean {
+    return (lengthBytes >= this.#writeBytesMin || isShared === true) && this.#parts.remote.hasOthers && !this.#isResting;
   }
 
   send(segments: readonly Pieces[], signal: AbortSignal): Promise<(string | null)[]> {

@@ -11,7 +11,7 @@ export interface PlannedReadParts {
 }
 
 /** Pieces that one access to a segment serves. */
-export interface Run {
+interface Run {
   readonly segment: PlannedSegment;
   readonly beginBytes: number;
   endBytes: number;
@@ -22,8 +22,8 @@ export interface Run {
 const gapBytesMax = 4096;
 
 /** `offsetBytes` counts from the start of the plan. Null: the plan does not cover the range. */
-export function runsOf(plan: readonly PlanPiece[], offsetBytes: number, lengthBytes: number): Run[] | null {
-  const runs: Run[] = [];
+export function piecesOf(plan: readonly PlanPiece[], offsetBytes: number, lengthBytes: number): StoredPiece[] | null {
+  const pieces: StoredPiece[] = [];
   let skipBytes = offsetBytes;
   let leftBytes = lengthBytes;
   for (const piece of plan) {
@@ -33,10 +33,10 @@ export function runsOf(plan: readonly PlanPiece[], offsetBytes: number, lengthBy
     }
     if (piece.kind === "server") return null;
     const part = partOf(piece, skipBytes, Math.min(leftBytes, piece.lengthBytes - skipBytes));
-    add(runs, part);
+    pieces.push(part);
     skipBytes = 0;
     leftBytes -= part.lengthBytes;
-    if (leftBytes === 0) return runs;
+    if (leftBytes === 0) return pieces;
   }
   return null;
 }
@@ -50,30 +50,47 @@ function storedBytesOf(piece: StoredPiece): number {
   return piece.kind === "packed" ? piece.storedBytes : piece.lengthBytes;
 }
 
-function add(runs: Run[], piece: StoredPiece): void {
-  const { segment, storedOffsetBytes: beginBytes } = piece;
-  const endBytes = beginBytes + storedBytesOf(piece);
-  const last = runs.at(-1);
-  if (last?.segment === segment && beginBytes >= last.endBytes && beginBytes - last.endBytes < gapBytesMax) {
-    last.endBytes = endBytes;
-    last.pieces.push(piece);
-  } else {
-    runs.push({ segment, beginBytes, endBytes, pieces: [piece] });
+/** Where several mounts have written a file, their segments alternate. */
+function runsOf(pieces: readonly StoredPiece[]): Run[] {
+  const runs: Run[] = [];
+  const lastRuns = new Map<PlannedSegment, Run>();
+  for (const piece of pieces) {
+    const { segment, storedOffsetBytes: beginBytes } = piece;
+    const endBytes = beginBytes + storedBytesOf(piece);
+    const last = lastRuns.get(segment);
+    if (last !== undefined && beginBytes >= last.endBytes && beginBytes - last.endBytes < gapBytesMax) {
+      last.endBytes = endBytes;
+      last.pieces.push(piece);
+    } else {
+      const run = { segment, beginBytes, endBytes, pieces: [piece] };
+      runs.push(run);
+      lastRuns.set(segment, run);
+    }
   }
+  return runs;
 }
 
-export function readRuns({ reader, memory }: PlannedReadParts, runs: readonly Run[]): Promise<StoredRange> {
-  return joinRanges(
-    runs.map((run) => {
-      const reading = reader.read(run.segment, run.beginBytes, run.endBytes - run.beginBytes);
-      return run.pieces.length === 1 && run.pieces[0]?.kind === "plain"
-        ? reading
-        : reading.then((stored) => contentOf(run, stored, memory));
-    }),
+/** The bytes of the pieces, one after the other. */
+export function readPieces({ reader, memory }: PlannedReadParts, pieces: readonly StoredPiece[]): Promise<StoredRange> {
+  const [first] = pieces;
+  if (pieces.length === 1 && first?.kind === "plain") return reader.read(first.segment, first.storedOffsetBytes, first.lengthBytes);
+  const contents = new Map<StoredPiece, Uint8Array[]>();
+  const reading = runsOf(pieces).map(async (run) =>
+    unpackRun(run, await reader.read(run.segment, run.beginBytes, run.endBytes - run.beginBytes), memory, contents),
   );
+  return joinRanges(reading).then((all) => ({
+    parts: pieces.flatMap((piece) => contents.get(piece) as Uint8Array[]),
+    release: () => all.release(),
+  }));
 }
 
-function contentOf({ pieces, beginBytes }: Run, stored: StoredRange, memory: PayloadPool): StoredRange {
+/** Adds to `contents`. The result only owns that memory. */
+function unpackRun(
+  { pieces, beginBytes }: Run,
+  stored: StoredRange,
+  memory: PayloadPool,
+  contents: Map<StoredPiece, Uint8Array[]>,
+): StoredRange {
   const buffers: Uint8Array[] = [];
   const release = (): void => {
     stored.release();
@@ -86,11 +103,11 @@ function contentOf({ pieces, beginBytes }: Run, stored: StoredRange, memory: Pay
     return raw.subarray(rawOffsetBytes, rawOffsetBytes + lengthBytes);
   };
   try {
-    const parts = pieces.flatMap((piece) => {
+    for (const piece of pieces) {
       const views = cutViews(stored.parts, piece.storedOffsetBytes - beginBytes, storedBytesOf(piece));
-      return piece.kind === "plain" ? views : [unpack(piece, views)];
-    });
-    return { parts, release };
+      contents.set(piece, piece.kind === "plain" ? views : [unpack(piece, views)]);
+    }
+    return { parts: [], release };
   } catch (reason) {
     release();
     throw reason;

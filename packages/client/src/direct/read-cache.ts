@@ -33,14 +33,14 @@ export class ReadCache implements DataReader {
     this.#bytesMax = bytesMax;
   }
 
-  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    if (lengthBytes > readBytesMax) return this.#reader.read(version, offsetBytes, lengthBytes, wait);
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Awaitable<ReadResult> {
+    if (lengthBytes > readBytesMax) return this.#reader.read(version, offsetBytes, lengthBytes, wait, handle);
     const { ino, seq } = version;
     // The servers may have been restored. A cache on a disk would store old bytes under new names.
     const key = `${this.#session.welcomeCount} ${ino} ${offsetBytes} ${lengthBytes}`;
     const kept = this.#newer.get(key) ?? this.#older.get(key);
     if (kept?.version === version && kept.seq === seq) return kept.result;
-    return Promise.resolve(this.#reader.read(version, offsetBytes, lengthBytes, wait)).then((read) => {
+    return Promise.resolve(this.#reader.read(version, offsetBytes, lengthBytes, wait, handle)).then((read) => {
       if (read.lengthBytes === lengthBytes && version.seq === seq) this.#keep(key, { version, seq, result: copyOf(read) });
       return read;
     });

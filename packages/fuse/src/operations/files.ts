@@ -110,8 +110,9 @@ function read(context: Context, request: Request): void {
   const length = request.u32(16);
   if (length > context.maxReadBytes) throw new CfsError("INVALID", `a read of ${length} bytes; ${context.maxReadBytes} were negotiated`);
   const offsetBytes = request.offset64(8);
-  if ((request.u32(20) & directLockOwner) === 0) context.directWrites.cached(request.ino, offsetBytes, length);
   const wait = new Wait();
+  wait.isDirect = (request.u32(20) & directLockOwner) !== 0;
+  if (!wait.isDirect) context.directWrites.cached(request.ino, offsetBytes, length);
   const result = context.vfs.read(request.u64(0), offsetBytes, length, wait);
   const { ino } = request;
   const reply: ReplyWith<ReadResult> = (replies, low, upper, data) => {
@@ -126,6 +127,7 @@ const replyWritten: ReplyWith<number> = (replies, low, upper, count) => replies.
 const fromPageCache: WriteOptions = { killSetId: false, fromPageCache: true, appends: false };
 const appending: WriteOptions = { killSetId: false, fromPageCache: false, appends: true };
 const fromProgram: WriteOptions = { killSetId: false, fromPageCache: false, appends: false };
+const throughPageCache: WriteOptions = { ...fromProgram, fillsPages: true };
 
 /**
  * The kernel chooses the offset of an append as well. Where another mount writes the file too, it may
@@ -137,7 +139,8 @@ function appendsToShared(context: Context, request: Request): boolean {
 
 function writeOptions(context: Context, request: Request, appends: boolean): WriteOptions {
   const flags = request.u32(20);
-  const plain = (flags & writeFromCache) !== 0 ? fromPageCache : appends ? appending : fromProgram;
+  const inPlace = (flags & directLockOwner) === 0 ? throughPageCache : fromProgram;
+  const plain = (flags & writeFromCache) !== 0 ? fromPageCache : appends ? appending : inPlace;
   return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
 }
 

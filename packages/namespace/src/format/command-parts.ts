@@ -90,19 +90,19 @@ export function readChange(reader: ByteReader): Change {
 
 /** Also part of writeSegment, without its type number. */
 export function writeWrite(writer: ByteWriter, command: Write): void {
-  writer.u8((command.setTimes ? 1 : 0) | (command.killSetId ? 2 : 0) | (command.spill ? 4 : 0));
+  writer.u8((command.setTimes ? 1 : 0) | (command.killSetId ? 2 : 0) | (command.spill ? 4 : 0) | (command.isShared === true ? 8 : 0));
   writer.varint(command.ino).varint(command.offsetBytes).varint(command.lengthBytes);
   writeSourceOfWrite(writer, command.source);
   writeChange(writer, command);
 }
 
 export function readWrite(reader: ByteReader): Write {
-  const flags = readFlags(reader, 7);
+  const flags = readFlags(reader, 15);
   const ino = readInodeNumber(reader);
   const offsetBytes = reader.varint();
   const lengthBytes = reader.varint();
   const source = readSourceOfWrite(reader);
-  return {
+  const write: Write = {
     type: "write",
     ino,
     offsetBytes,
@@ -113,4 +113,5 @@ export function readWrite(reader: ByteReader): Write {
     spill: (flags & 4) !== 0,
     ...readChange(reader),
   };
+  return (flags & 8) === 0 ? write : { ...write, isShared: true };
 }

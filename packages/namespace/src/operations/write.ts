@@ -51,6 +51,19 @@ export function touchContent(inode: Inode, command: Pick<Write, "time">): void {
   inode.ctimeNsec = command.time.nsec;
 }
 
+/** A later ctime comes from a wrong clock, and not from a write that has arrived earlier. */
+const overtakingSecMax = 60;
+
+/** The writes of several mounts arrive in any order. Each must still change the times. */
+export function touchShared(inode: Inode, command: Pick<Write, "time">): void {
+  const { ctimeSec: sec, ctimeNsec: nsec } = inode;
+  const aheadSec = sec - command.time.sec + (nsec - command.time.nsec) / 1e9;
+  if (aheadSec < 0 || aheadSec > overtakingSecMax || !Number.isSafeInteger(sec + 1)) return touchContent(inode, command);
+  // The next nanosecond could be a mark that hides the write from a site (vfs: ctime-marks.ts).
+  const nextNsec = nsec - (nsec % 1_000) + 1_000;
+  touchContent(inode, { time: nextNsec < 1e9 ? { sec, nsec: nextNsec } : { sec: sec + 1, nsec: 0 } });
+}
+
 export function contentError(inode: Inode, offsetBytes: number, lengthBytes: number): ErrorCode | null {
   if (inode.kind === "directory") return "IS_DIRECTORY";
   if (inode.kind !== "file" || offsetBytes < 0 || lengthBytes < 0) return "INVALID";
@@ -128,7 +141,7 @@ export function applyWrite(state: State, inode: Inode, command: Write, context: 
   fileChanged(state, command.spill ? "spilled" : "written", command, inode, offsetBytes, end);
   if (command.spill) return;
   inode.sizeBytes = Math.max(inode.sizeBytes, end);
-  if (command.setTimes) touchContent(inode, command);
+  if (command.setTimes) (command.isShared === true ? touchShared : touchContent)(inode, command);
   if (command.killSetId) inode.mode = modeWithoutSetId(inode, command.caller);
 }
 

@@ -70,7 +70,7 @@ export class CommandStream {
 
   #send(unsettled: UnsettledCommand, command: ClientCommand): void {
     const { sender, placement } = this.#session;
-    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command.lengthBytes) === true;
+    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command) === true;
     this.lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
   }
 

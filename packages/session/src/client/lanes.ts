@@ -94,6 +94,8 @@ export class Lanes {
 
   /** False while the request has to wait in the mount. */
   takes(request: Request): boolean {
+    // It would pass the claim, which then ends the new stake.
+    if (request.kind === "stake" && (this.of(request.ino)?.openClaims ?? 0) > 0) return false;
     const place = request.kind === "snapshots" && this.dark.has(request.ino) ? request.ino : placeOf(request);
     return this.#claiming(place)?.shards.get(this.shardOf(place)) === "claimed" && !this.dark.has(place);
   }
@@ -306,6 +308,7 @@ function frameOf(message: ClientMessage): Frame {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
+  if (request.kind === "stake" || request.kind === "collect") return true;
   if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
   return (
     request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
@@ -313,6 +316,6 @@ export function isHeld(request: Request): boolean {
 }
 
 function orderOf(request: Request): Order {
-  if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash") return "all";
+  if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash" || request.kind === "unstake") return "all";
   return request.kind === "names" || request.kind === "watch" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }

@@ -23,8 +23,8 @@ import type { TracedFrame } from "./unsettled-commands.ts";
 export interface SegmentSender {
   /** Smaller groups go through the serving node. */
   readonly groupBytesMin: number;
-  /** Whether a write of this size should join a group now. */
-  takes(lengthBytes: number): boolean;
+  /** Whether the write should join a group now. */
+  takes(write: Pick<Write, "lengthBytes" | "isShared">): boolean;
   /**
    * Stores segments of one serving node. Resolves with the token of each, or null for one that has
    * failed. `signal`: the connection has ended.
@@ -53,6 +53,8 @@ export interface Packable {
 /** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
 const batchGroups = 8;
 const batchesMax = 3;
+/** Each of many writers fills its group slowly, and together they would flood the log. */
+const sharedLazyMs = 250;
 
 export class PackedWrites {
   readonly #parts: OutgoingFramesParts;
@@ -91,7 +93,7 @@ export class PackedWrites {
     if (this.#open === null) {
       this.#open = new Group(shard, sender);
       this.#queue.push(this.#open);
-      this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.#endWait());
+      this.#cancelWait = this.#parts.clock.after(command.isShared === true ? sharedLazyMs : lazyMs, () => this.#endWait());
     }
     this.#open.add({ seq, command, frame }, command.lengthBytes);
     if (this.#open.isFull) this.#seal();

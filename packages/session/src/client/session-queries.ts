@@ -9,6 +9,8 @@ import type {
   NamedDirent,
   QuotaNews,
   QuotaReport,
+  StakeAnswer,
+  StakeRequest,
   WatchEvent,
   WatchQuery,
 } from "@cfs/namespace";
@@ -41,6 +43,7 @@ import type {
   VfsWait,
 } from "@cfs/vfs";
 import { decodeSortedReply } from "../format/sorted-format.ts";
+import { decodeStakeAnswer } from "../format/stake-format.ts";
 import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
@@ -84,6 +87,10 @@ export abstract class SessionQueries {
   async takeLeases(leases: readonly WantedLease[]): Promise<void> {
     // Each slot may have another server.
     for (const lease of leases) await this.ask({ kind: "lease", leases: [lease] });
+  }
+
+  async askStake(request: StakeRequest): Promise<StakeAnswer> {
+    return decodeStakeAnswer((await this.ask(request)).body);
   }
 
   async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {

@@ -2,7 +2,7 @@
 import { CfsError, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
 import { readCut } from "@cfs/namespace";
-import type { WatchQuery } from "@cfs/namespace";
+import type { StakeRequest, WatchQuery } from "@cfs/namespace";
 import type { AllotmentRequest } from "./allotment-format.ts";
 import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
 import type { BlockNamesRequest } from "./block-names-format.ts";
@@ -14,6 +14,7 @@ import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
 import type { QuotaRequest } from "./quota-format.ts";
 import { readSortedRequest, writeSortedRequest } from "./sorted-format.ts";
 import type { SortedRequest } from "./sorted-format.ts";
+import { isStakeKind, isStakeRequest, readStakeRequest, writeStakeRequest } from "./stake-format.ts";
 import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
 import type { TrashQuery } from "./trash-format.ts";
 import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
@@ -35,6 +36,7 @@ export type Request =
   | FirstPagesRequest
   | QuotaRequest
   | SortedRequest
+  | StakeRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
   | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
@@ -93,6 +95,9 @@ const requestKinds = [
   "firstPages",
   "blockNames",
   "space",
+  "stake",
+  "collect",
+  "unstake",
 ] as const;
 
 interface RecordFlags {
@@ -127,6 +132,7 @@ function readFlags(reader: ByteReader): RecordFlags {
 
 export function encodeRequest(writer: ByteWriter, request: Request): void {
   writer.u8(requestKinds.indexOf(request.kind));
+  if (isStakeRequest(request)) return writeStakeRequest(writer, request);
   switch (request.kind) {
     case "inode":
       writer.varint(request.ino).u8(flagsOf(request));
@@ -183,8 +189,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "statistics":
       break;
     case "grant":
-      writer.varint(request.shard);
-      break;
+      return void writer.varint(request.shard);
     case "lease":
       writeLeases(writer, request.leases);
       break;
@@ -198,6 +203,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
 
 export function decodeRequest(reader: ByteReader, isInView = false): Request {
   const kind = requestKinds[reader.u8()];
+  if (isStakeKind(kind)) return readStakeRequest(reader, kind);
   switch (kind) {
     case "inode":
       return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };

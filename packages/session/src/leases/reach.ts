@@ -29,6 +29,10 @@ export class Reaches {
     return this.#bySession.has(session);
   }
 
+  of(session: ClientId): Reach | null {
+    return this.#bySession.get(session) ?? null;
+  }
+
   /** Null: the session reaches everything. */
   set(session: ClientId, reach: Reach | null): void {
     if (reach === null) this.#bySession.delete(session);

@@ -125,6 +125,8 @@ export class Confinement {
       case "read":
       case "seek":
       case "promised":
+      case "stake":
+      case "collect":
       case "place":
       case "allot":
       case "store":
@@ -138,17 +140,16 @@ export class Confinement {
         for (const { kind, id } of request.kind === "credit" ? request.wishes : request.accounts)
           if (kind === "directory" && !this.#parts.isRelated(id as InodeNumber)) throw outside(id as InodeNumber);
         return request.kind === "credit" ? request : { ...request, within: this.#parts.root };
-      case "space":
-        return request;
       case "statistics":
         return { ...request, within: this.#parts.root };
+      case "space":
+      case "unstake":
       case "lease":
       case "grant":
         // A lease opens no inode, and counts only for those of the tenant (leases/reach.ts).
         return request;
       case "blockNames":
-        // link-rules.ts asks for each file whether it may be read.
-        throw unlisted(request);
+        throw unlisted(request); // link-rules.ts asks for each file whether it may be read.
       case "path":
         if (cut !== live || request.ino !== this.#parts.root) throw unlisted(request);
         // The tenant learns whether its directory has moved, but not where to.

@@ -52,6 +52,7 @@ import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 import { SortedPages } from "./sorted-pages.ts";
+import { answerStake } from "./stake-requests.ts";
 import { statisticsNumbers } from "./statistics-numbers.ts";
 import { tenantStatistics } from "./tenant-figures.ts";
 import { answerInView } from "./view-requests.ts";
@@ -148,6 +149,7 @@ export class RequestHandler {
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
     if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
+    if (request.kind === "stake" || request.kind === "collect") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -210,6 +212,10 @@ export class RequestHandler {
         });
       case "lease":
         return this.#take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
+      case "stake":
+      case "collect":
+      case "unstake":
+        return answerStake(this.#parts, request, clientId, send);
       case "lock":
         return answerLock(this.#parts, request.lock, clientId, send);
       default:

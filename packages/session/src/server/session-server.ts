@@ -81,7 +81,7 @@ export class SessionServer {
     parts.sharing.leases.sharesWork = (clientId) =>
       this.#table.get(clientId)?.hello.sharesWork === true && rulesVersionOf(parts.shards) >= rulesWithSharedWork;
     this.summons = new Summons(parts, this.#table, this.departures);
-    parts.sharing.leases.onRecall = (clientId, lease) => this.#linkFor(clientId, lease.key)?.recall({ type: "recall", lease });
+    parts.sharing.recallBy((clientId, lease) => this.#linkFor(clientId, lease.key)?.recall({ type: "recall", lease }));
     parts.sharing.delegations.onRecall = (clientId, file) => this.#linkFor(clientId, file.ino)?.recall({ type: "recallDelegation", file });
     parts.sharing.shardCount = parts.shards.list.length;
     parts.sharing.hears = (clientId, key) => {

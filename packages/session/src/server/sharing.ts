@@ -19,6 +19,7 @@ import type { LockMessage } from "../format/lease-format.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
 import { LockWaits } from "../locks/lock-waits.ts";
 import type { SharingWait } from "../locks/lock-waits.ts";
+import { isStandIn, StakeTable } from "../stakes/stake-table.ts";
 import { lockOf, plainLock } from "./holdings.ts";
 import type { Holdings } from "./holdings.ts";
 
@@ -29,6 +30,7 @@ const freshShare = 1 / 16;
 
 export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
+  readonly stakes: StakeTable = new StakeTable(this.leases);
   readonly locks: LockTable = new LockTable();
   readonly delegations: Delegations = new Delegations();
   readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations, (client, ino) => this.hears(client, ino));
@@ -55,6 +57,11 @@ export class Sharing {
   shardCount = 1;
   /** False until the client has claimed the shard of the key on its present connection. */
   hears: (client: ClientId, key: LeaseKey) => boolean = () => true;
+
+  /** `send` brings the recall of a lease or a stake to its mount. */
+  recallBy(send: LeaseTable["onRecall"]): void {
+    this.leases.onRecall = (client, recall) => (isStandIn(client) ? this.stakes.recallStandIn(client, recall) : send(client, recall));
+  }
 
   shardOf(key: LeaseKey): number {
     return slotOfKey(key) % this.shardCount;
@@ -112,12 +119,13 @@ export class Sharing {
     }
     const at = (key: LeaseKey): Holdings => all.get(this.shardOf(key)) as Holdings;
     for (const held of this.leases.extract(within)) {
+      if (isStandIn(held.session)) continue;
       // Only the hello of a tenant tells the next node how far its leases reach.
       if (this.leases.reaches.isConfined(held.session)) at(held.lease.key).unknown.push(held.session);
       else at(held.lease.key).leases.push(held);
     }
     for (const lock of this.locks.extract(within)) at(lock.ino).locks.push(plainLock(lock));
-    for (const { session, ino } of this.delegations.extract(within)) at(ino).unknown.push(session);
+    for (const { session, ino } of [...this.delegations.extract(within), ...this.stakes.extract(within)]) at(ino).unknown.push(session);
     for (const [ino, clients] of this.#openFiles)
       if (within(ino) && this.#openFiles.delete(ino)) for (const session of clients) at(ino).openFiles.push({ session, ino });
     return all;
@@ -126,7 +134,7 @@ export class Sharing {
   /** Who must be in touch with which shard: others wait for it there, or it has a lock there. */
   *needed(): Generator<readonly [client: ClientId, shard: number]> {
     for (const [shard, { expected }] of this.#graces) for (const client of expected) yield [client, shard];
-    for (const { holders, key } of this.leases.waits()) for (const client of holders) yield [client, this.shardOf(key)];
+    for (const { holders, key } of this.stakes.waits()) for (const client of holders) yield [client, this.shardOf(key)];
     const locks = [...this.locks.held()].map(({ owner, ino }) => ({ session: owner.session, ino }));
     for (const { session, ino } of [...locks, ...this.delegations.all])
       if (!this.suspendedLocks.isAway(session)) yield [session, this.shardOf(ino)];
@@ -163,6 +171,7 @@ export class Sharing {
       else this.redone(client, shards);
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks), within);
+    this.stakes.drop(client, within);
     this.#settled(client, shards);
     this.needReview(shards);
   }
@@ -188,6 +197,7 @@ export class Sharing {
    */
   suspend(client: ClientId, takenLocks: TakenLocks): void {
     this.leases.drop(client);
+    this.stakes.drop(client);
     const unclaimed = [...this.#graces].flatMap(([shard, { expected }]) => (expected.has(client) ? shard : []));
     this.suspendedLocks.suspend(client, unclaimed, takenLocks);
     this.#settled(client);
@@ -331,7 +341,7 @@ export class Sharing {
 
   /** Requests that wait. The oldest `countMax` are among them. */
   waits(nowMs: number, countMax: number): SharingWait[] {
-    const forLeases = this.leases.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
+    const forLeases = this.stakes.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
       return {
         waiter,
         holders,
@@ -346,12 +356,13 @@ export class Sharing {
 
   /** Somebody waits for something that the session has. */
   isWaitedFor(client: ClientId): boolean {
-    return this.leases.isWaitedFor(client) || this.locks.isWaitedFor(client) || this.delegations.isWaitedFor(client);
+    return [this.leases, this.stakes, this.locks, this.delegations].some((table) => table.isWaitedFor(client));
   }
 
   /** The session has ended, or never came back. */
   drop(client: ClientId): void {
     this.leases.drop(client);
+    this.stakes.drop(client);
     this.locks.drop(client);
     this.delegations.drop(client);
     this.suspendedLocks.drop(client);

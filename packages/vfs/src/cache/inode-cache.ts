@@ -169,6 +169,10 @@ export class InodeCache {
     return changed;
   }
 
+  changedWithoutRecord(ino: InodeNumber, seq: number): void {
+    this.#dropped.set(ino, seq);
+  }
+
   droppedSeq(ino: InodeNumber): number {
     return this.#dropped.get(ino) ?? 0;
   }

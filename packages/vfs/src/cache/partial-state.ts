@@ -243,6 +243,11 @@ export class PartialState implements State {
     return this.#inodes.changedAfter(seq);
   }
 
+  /** If the session is lost, the file must report that this command may be. */
+  changedWithoutRecord(ino: InodeNumber, seq: number): void {
+    this.#inodes.changedWithoutRecord(ino, seq);
+  }
+
   /** The last change of an earlier record of the inode. It may be 0 once that is durable. */
   droppedSeq(ino: InodeNumber): number {
     return this.#inodes.droppedSeq(ino);

@@ -3,12 +3,12 @@
  * to the server.
  *
  * Invariant: a command is submitted if and only if it succeeded on the partial state, in the same
- * synchronous stretch; so the order of submission is the order of application. The one exception is
- * a reap of an inode that is no longer cached.
+ * synchronous stretch; so the order of submission is the order of application. The exceptions are
+ * a reap of an inode that is no longer cached, and a write under a stake.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
-import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
+import type { ApplyContext, ClientCommand, Inode, Moment, Write } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { NotLeased } from "../leases/leases.ts";
@@ -192,9 +192,19 @@ export class CommandRunner {
     return isShared ? { ...command, isConcurrent: true } : command;
   }
 
+  /** Submits a write under a stake. The state has no record of its file. */
+  submitStaked(command: Write, payload: PooledPayload, inode: Inode): void {
+    const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
+    noteSeen(basis, inode);
+    this.#isCrossing = false;
+    this.#state.changedWithoutRecord(command.ino, this.#durability.lastSeq + 1);
+    this.#announce(command, this.#durability.lastSeq + 1, 0);
+    this.#submit(command, payload, command.lengthBytes, basis);
+  }
+
   /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
   applyJoined(command: Write, runBytes: number): void {
-    this.#applyAs(command, this.#durability.lastSeq);
+    if (command.isShared !== true) this.#applyAs(command, this.#durability.lastSeq);
     this.#durability.growLast(command.lengthBytes);
     this.#announce(command, this.#durability.lastSeq, runBytes);
   }

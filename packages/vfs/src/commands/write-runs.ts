@@ -6,7 +6,7 @@
  * fill it until the session sends the command. A run has the time of its last write.
  * Invariant: a run has the same effect as its writes in their order.
  */
-import type { Write } from "@cfs/namespace";
+import type { Inode, Write } from "@cfs/namespace";
 import type { Remote } from "../remote.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { Durability } from "./durability.ts";
@@ -15,9 +15,16 @@ import type { PooledPayload, WriteMemory } from "./write-memory.ts";
 
 export interface WriteRunsParts {
   readonly remote: Pick<Remote, "openWrite">;
-  readonly commands: Pick<CommandRunner, "apply" | "applyJoined">;
+  readonly commands: Pick<CommandRunner, "apply" | "applyJoined" | "submitStaked">;
   readonly durability: Durability;
   readonly pool: WriteMemory;
+}
+
+/** Of a write under a stake. */
+export interface Staked {
+  readonly inode: Inode;
+  /** So many bytes will probably continue the write. */
+  readonly missingBytes: number;
 }
 
 interface Run {
@@ -40,11 +47,11 @@ export class WriteRuns {
   }
 
   /** Applies a write with a payload, inside a step. `data` is borrowed. */
-  apply(command: Write, data: Uint8Array): void {
+  apply(command: Write, data: Uint8Array, staked?: Staked): void {
     const { remote, commands } = this.#parts;
     const open = remote.openWrite;
     const run = open === undefined ? null : this.#continued(command);
-    if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0);
+    if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0, staked);
     commands.applyJoined(command, run.lengthBytes + data.length);
     run.lengthBytes += data.length;
     open.append(data, command.time);
@@ -70,18 +77,19 @@ export class WriteRuns {
     if (run === null || run.seq !== durability.lastSeq || run.epoch !== durability.epoch || durability.isAllDurable) return null;
     const { first } = run;
     const isPlain = !first.spill && !next.spill && !first.killSetId && !next.killSetId;
-    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes;
+    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes && first.isShared === next.isShared;
     const isOfOneUser = first.caller.uid === next.caller.uid && first.caller.gid === next.caller.gid;
     const isNext = first.offsetBytes + run.lengthBytes === next.offsetBytes;
     return isPlain && isAlike && isOfOneUser && isNext ? run : null;
   }
 
-  #begin(first: Write, data: Uint8Array, beforeBytes: number): void {
+  #begin(first: Write, data: Uint8Array, beforeBytes: number, staked?: Staked): void {
     const { commands, durability, pool } = this.#parts;
-    const wantedBytes = Math.min(growthFactor * beforeBytes, pieceBytesMax);
+    const wantedBytes = Math.min(Math.max(growthFactor * beforeBytes, data.length + (staked?.missingBytes ?? 0)), pieceBytesMax);
     const payload = wantedBytes > data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
     try {
-      commands.apply(first, payload, data.length);
+      if (staked === undefined) commands.apply(first, payload, data.length);
+      else commands.submitStaked(first, payload, staked.inode);
     } catch (reason) {
       payload.release();
       throw reason;

@@ -211,6 +211,15 @@ export class Leases {
     return this.#history.isContested(ino);
   }
 
+  /** Other mounts have just used the inode beside this one. */
+  contest(ino: InodeNumber): void {
+    this.#history.contest(ino);
+  }
+
+  endTurn(ino: InodeNumber): void {
+    this.#turns.end(ino);
+  }
+
   /** Whether the kernel may keep attributes or names under this lease. */
   isTrusted(key: LeaseKey): boolean {
     return this.#held.get(key)?.isTrusted === true;

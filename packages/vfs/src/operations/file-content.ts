@@ -29,6 +29,7 @@ import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
+import type { StakedContent } from "../stakes/staked-content.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf, setAttributesOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
@@ -45,6 +46,7 @@ export interface FileContentParts {
   readonly commands: CommandRunner;
   readonly attempts: Attempts;
   readonly runs: WriteRuns;
+  readonly staked: StakedContent;
   readonly space: SpaceGate;
   readonly leases: Leases;
   readonly locks: FileLocks;
@@ -78,6 +80,7 @@ export class FileContent {
   readonly #commands: CommandRunner;
   readonly #attempts: Attempts;
   readonly #runs: WriteRuns;
+  readonly #staked: StakedContent;
   readonly #space: SpaceGate;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
@@ -98,6 +101,7 @@ export class FileContent {
     this.#commands = parts.commands;
     this.#attempts = parts.attempts;
     this.#runs = parts.runs;
+    this.#staked = parts.staked;
     this.#space = parts.space;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
@@ -120,7 +124,10 @@ export class FileContent {
   read(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     if (offsetBytes < 0 || lengthBytes < 0) throw quickError("INVALID", `read of ${lengthBytes} bytes at ${offsetBytes}`);
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
-    return this.#attempts.run(() => this.#leases.runForPages(pages, () => this.#readAt(file, offsetBytes, lengthBytes, wait)));
+    const step = (): Awaitable<ReadResult> => this.#leases.runForPages(pages, () => this.#readAt(file, offsetBytes, lengthBytes, wait));
+    if (wait?.isDirect !== true) file.hasCached = true;
+    const collected = this.#attempts.gate === null ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
+    return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
   }
 
   #readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
@@ -194,18 +201,22 @@ export class FileContent {
     const space = newQuestion();
     let bytes = data;
     let isWritten = false;
+    const appends = (options.appends ?? (file.flags & openAppend) !== 0) && !options.fromPageCache;
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length } as const;
     const written = this.#commands.change(() =>
       this.#leases.runForPages(pages, () => {
         this.#locks.refuseIfLost(file);
-        const count = this.#writeAt(file, this.#offsetOf(file, offsetBytes, options), bytes, options, space);
+        const isStaked = !appends && this.#staked.write(file, offsetBytes, bytes, options, space);
+        const count = isStaked
+          ? bytes.length
+          : this.#writeAt(file, appends ? this.inodeOf(file.ino).sizeBytes : offsetBytes, bytes, options, space);
         isWritten = true;
-        return count;
+        return isStaked && options.fillsPages === true ? this.#staked.dropPages(file.ino, offsetBytes, count) : count;
       }),
     );
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
     if (!isWritten) bytes = new Uint8Array(data);
-    return written;
+    return written as Awaitable<number>;
   }
 
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {
@@ -221,11 +232,6 @@ export class FileContent {
       }
     }
     return written;
-  }
-
-  #offsetOf(file: FileHandle, offsetBytes: number, options: WriteOptions): number {
-    const appends = options.appends ?? (file.flags & openAppend) !== 0;
-    return appends && !options.fromPageCache ? this.inodeOf(file.ino).sizeBytes : offsetBytes;
   }
 
   /** Inside a step: the write, with the spill before it where one is needed. */
@@ -330,7 +336,7 @@ export class FileContent {
   }
 
   #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait);
+    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait, file.handle);
     if (reading instanceof Promise) return this.#awaitRead(file, inode, offsetBytes, lengthBytes, reading);
     this.#touch(file, inode);
     return reading;

@@ -29,6 +29,8 @@ export interface FileHandle {
   /** Errors of the inode up to here are not this handle's to report (latched-errors.ts). */
   errorsSeen: number;
   guard?: ChangeGuard;
+  /** It has read for a cache. */
+  hasCached?: true;
 }
 
 export function canWrite(file: FileHandle): boolean {

@@ -267,7 +267,8 @@ export class OpenFiles {
     // Where others use the file too, a write that waits for them must not hold pages locked. And a
     // read by way of the page cache ends at the size that the kernel knows: it drops a newer one
     // that comes while it is told to forget the file.
-    const isShared = this.#leases.isContested(ino);
+    // A writer that has only a read lease may be one of many, whose pages would go at once.
+    const isShared = this.#leases.isContested(ino) || ((flags & openAccessMask) === openWriteOnly && !this.#leases.mayChange(ino));
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;

@@ -37,18 +37,20 @@ export class StoredFiles implements DataReader {
   /** The records of more than `neighboursMax` files would push each other out. */
   constructor(parts: StoredFilesParts, neighboursMax: number) {
     this.#parts = parts;
-    this.#reader = parts.reader ?? { read: ({ ino }, ...range) => parts.remote.read(ino, ...range) };
+    this.#reader = parts.reader ?? {
+      read: ({ ino }, offsetBytes, lengthBytes, wait) => parts.remote.read(ino, offsetBytes, lengthBytes, wait),
+    };
     this.#firstEpoch = parts.durability.epoch;
     this.#neighboursMax = neighboursMax;
   }
 
   /** Inside a step. It goes through the cache if it can. */
-  read(record: CachedInode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
+  read(record: CachedInode, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Awaitable<ReadResult> {
     const { cache, leases } = this.#parts;
     // A recalled lease does not wait for this read. So its request must leave now, before the
     // release: a later one could bring the bytes of the next writer, cut at the old size.
     const file = cache && !leases.isRecalled(record.ino) && this.#known(record.ino);
-    return file ? cache.read(file, offsetBytes, lengthBytes, wait) : this.#reader.read(record, offsetBytes, lengthBytes, wait);
+    return file ? cache.read(file, offsetBytes, lengthBytes, wait) : this.#reader.read(record, offsetBytes, lengthBytes, wait, handle);
   }
 
   usesCache(ino: InodeNumber): boolean {

@@ -12,6 +12,7 @@ import type { FileContent } from "../operations/file-content.ts";
 import type { FileLocks } from "../operations/file-locks.ts";
 import type { ReadPermits } from "../operations/read-permits.ts";
 import type { Rejection, RemoteListener } from "../remote.ts";
+import type { Stakes } from "../stakes/stakes.ts";
 import type { Invalidation } from "../vfs.ts";
 import type { Conflicts } from "./conflicts.ts";
 import type { LateChanges } from "./late-changes.ts";
@@ -21,6 +22,7 @@ export interface SessionEventsParts {
   readonly attempts: Pick<Attempts, "wake">;
   readonly content: Pick<FileContent, "directoryAtimes">;
   readonly shares: Pick<DirectoryShares, "granted" | "recalled">;
+  readonly stakes: Stakes;
   readonly numbers: InodeNumbers;
   readonly locks: FileLocks;
   readonly errors: LatchedErrors;
@@ -43,6 +45,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
     },
     onClaimed: () => leases.voidAnswers(),
     onRecall: (lease) => {
+      if (lease.kind === "stake") return parts.stakes.recall(lease);
       parts.content.directoryAtimes.sendUnder(lease.key);
       leases.recall(parts.shares.recalled(lease));
     },
@@ -68,7 +71,10 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       locks.lose(file);
       parts.permits.taker?.revoke(file.ino);
     },
-    claim: (within) => ({ leases: leases.claim(within), openFiles: references.reported(leases) }),
+    claim: (within) => {
+      parts.stakes.clear(within);
+      return { leases: leases.claim(within), openFiles: references.reported(leases) };
+    },
     onProgress: (progress) => {
       durability.progress(progress);
       if (durability.isAllDurable) parts.conflicts.forgetPlaces();
@@ -79,7 +85,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
   };
 }
 
-function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
+function rejected({ forgetting, stakes, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
   const { state, durability } = forgetting;
   logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, reason: message, ino });
   const error = CfsError.fromErrno(errno, message, { details: { seq, ino } });
@@ -90,6 +96,7 @@ function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts
     state.voidAll(durability.lastSeq);
     return;
   }
+  stakes.giveBack(ino);
   errors.latch(ino, error);
   state.voidInode(ino, durability.lastSeq);
   invalidate({ kind: "inode", ino });
@@ -99,7 +106,7 @@ function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts
  * Whatever was not durable never happened: errors for those who have files open, and nothing
  * cached is true any more.
  */
-function sessionLost({ forgetting, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts, message: string): void {
+function sessionLost({ forgetting, stakes, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts, message: string): void {
   const { state, durability, leases } = forgetting;
   const error = new CfsError("IO", `the session with the server has ended: ${message}`);
   logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
@@ -115,16 +122,18 @@ function sessionLost({ forgetting, errors, locks, numbers, late, conflicts, logg
   numbers.reset();
   state.orphans.clear();
   leases.clear();
+  stakes.clear();
   state.voidAll(0);
   forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.
   late.abandon();
 }
 
 /** Others may change everything now. What was submitted waits until the server is back. */
-function endLeases({ forgetting, conflicts }: SessionEventsParts): void {
+function endLeases({ forgetting, stakes, conflicts }: SessionEventsParts): void {
   const { state, durability, leases } = forgetting;
   conflicts.notePlaces(state.changedAfter(durability.durableSeq));
   leases.clear();
+  stakes.clear();
   state.voidAll(durability.lastSeq);
   durability.unseenSeq = durability.lastSeq;
   forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.

@@ -17,3 +17,13 @@ test("a restricted mount gets no segment that holds another file or removed data
   await bed.punch(alone, 200_000, 10);
   expect([kinds(alone, true), kinds(alone, false)]).toEqual([["server"], ["plain", "server", "plain"]]);
 });
+
+test("it gets the segments of several writers of one file, which reach far", async () => {
+  await using bed = await EngineBed.start();
+  const { shards, segments: store } = bed.engine;
+  const planner = new ReadPlanner({ shards, store, tickets: { issue: () => Buffer.from("ticket") }, addressOf: () => "node:1" });
+  const [ino, lengthBytes] = [await bed.create(), 50_000];
+  for (const rank of [0, 1]) await bed.write(...[0, 2, 70].map((at) => ({ ino, offsetBytes: (at + rank) * lengthBytes, lengthBytes })));
+  const plan = planner.plan({ ino, offsetBytes: 0, lengthBytes: 4 * lengthBytes, isRestricted: true });
+  expect(plan.map(({ kind }) => kind)).toEqual(["plain", "plain", "plain", "plain"]);
+});

@@ -28,8 +28,10 @@ export interface ReadPlannerParts extends Pick<ReadPathParts, "onLocated"> {
 
 /** These bound the work and the reply. The serving node reads what a plan does not cover. */
 const planBytesMax = 16 << 20;
-const segmentsMax = 24;
-const piecesMax = 512;
+/** Each writer of a shared file has segments of its own, with records of 16 KiB or more. */
+const segmentsMax = 128;
+const piecesMax = 1_024;
+const writersMax = 16;
 const noTicket = new Uint8Array(0);
 
 export class ReadPlanner {
@@ -46,11 +48,13 @@ export class ReadPlanner {
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     if (!inode.hasExtents) return [];
     const planBytes = Math.min(wantedBytes, planBytesMax);
+    const located = locate(state.content, inode, offsetBytes, planBytes);
+    const marginBytesMin = segmentRawBytesMax * (isRestricted === true ? writerCountOf(located) : 1);
     // A segment of a sequential write can reach beyond both ends of the range, by its own length.
     let covered = { marginBytes: 0, bytes: new Map<SegmentId, number[]>() };
     const isOnlyOfFile = ({ id, chunks }: Segment): boolean => {
       const lengthBytes = chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
-      const marginBytes = Math.max(segmentRawBytesMax, lengthBytes);
+      const marginBytes = Math.max(marginBytesMin, lengthBytes);
       if (marginBytes > covered.marginBytes) {
         const around = locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
         covered = { marginBytes, bytes: coveredBytes(around) };
@@ -66,7 +70,6 @@ export class ReadPlanner {
       return planned.get(record.id) ?? null;
     };
     const pieces: PlanPiece[] = [];
-    const located = locate(state.content, inode, offsetBytes, planBytes);
     this.#parts.onLocated?.(ino, located);
     for (const { lengthBytes, source } of located) {
       const piece = source.kind === "chunk" ? this.#piece(source, lengthBytes, open) : null;
@@ -106,6 +109,14 @@ export class ReadPlanner {
       ticket: tickets.issue({ driveId: record.id, container, offsetBytes, sizeBytes }),
     };
   }
+}
+
+/** How many segments alternate. Each of them reaches so many times as far as it is long. */
+function writerCountOf(extents: ReturnType<typeof locate>): number {
+  if (extents.length > piecesMax) return 1;
+  const ids = extents.flatMap(({ source }) => (source.kind === "chunk" ? source.segment : []));
+  const count = new Set(ids).size;
+  return ids.filter((id, at) => id !== ids[at - 1]).length > count ? Math.min(writersMax, count) : 1;
 }
 
 /** By segment and chunk: how many bytes from its start the extents cover without a gap. */

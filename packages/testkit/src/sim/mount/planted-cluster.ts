@@ -83,7 +83,7 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
     session: (session) => {
       const submit = session.submit.bind(session);
       session.submit = (seq, command, payload, release, isCrossing) => {
-        const isPacked = command.type === "write" && session.sender?.takes(command.lengthBytes) === true;
+        const isPacked = command.type === "write" && session.sender?.takes(command) === true;
         submit(seq, command, payload, isPacked ? null : release, isCrossing);
         if (isPacked) release?.();
       };

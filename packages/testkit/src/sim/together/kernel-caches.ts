@@ -34,6 +34,8 @@ export class KernelInode {
   useCount = 0;
   /** The lock of a directory, or that of the pages of a file. */
   lock: Promise<void> | null = null;
+  /** A write locks only its last page. Null: the lock counts for all. */
+  lockedPage: number | null = null;
   listing: readonly string[] | null = null;
   readonly names: Map<string, Dentry> = new Map();
   readonly pages: Map<number, Buffer> = new Map();
@@ -93,8 +95,10 @@ export class KernelCaches {
     inode.version = ++this.version;
     inode.untilUs = 0;
     if (offsetBytes < 0) return;
-    if (inode.isFile) await inode.lock;
-    inode.dropPages(offsetBytes, Number(message.readBigUInt64LE(32)));
+    const lengthBytes = Number(message.readBigUInt64LE(32));
+    const endsBeforeLock = lengthBytes > 0 && offsetBytes + lengthBytes <= (inode.lockedPage ?? 0) * pageBytes;
+    if (inode.isFile && !endsBeforeLock) await inode.lock;
+    inode.dropPages(offsetBytes, lengthBytes);
   }
 
   async locked<Result>(inodes: readonly KernelInode[], work: () => Promise<Result>): Promise<Result> {

@@ -107,11 +107,14 @@ export class KernelFile {
       inode.pages.get(page)?.set(data.subarray(Math.max(0, at), at + pageBytes), Math.max(0, -at));
       isLocked = !inode.pages.has(page);
     }
+    inode.lockedPage = Math.floor((offsetBytes + data.length - 1) / pageBytes);
     try {
       await this.#caches.locked(isLocked ? [inode] : [], () => this.#transfer("write", offsetBytes, data.length, data));
     } catch (reason) {
       inode.dropPages(offsetBytes, data.length);
       throw reason;
+    } finally {
+      inode.lockedPage = null;
     }
   }
 

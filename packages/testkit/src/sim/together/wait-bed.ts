@@ -9,6 +9,7 @@ import { Simulation } from "../engine/simulation.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
 import type { MountPlan } from "../mount/mount-plan.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
+import type { MountRules } from "../mount/mount-rules.ts";
 import { SimCluster } from "../mount/sim-cluster.ts";
 import { CauseChains } from "./cause-chains.ts";
 import type { Cause } from "./cause-chains.ts";
@@ -21,6 +22,10 @@ export interface WaitBedOptions {
   readonly serverCount?: number;
   /** Default: four for each server. */
   readonly shardCount?: number;
+  /** False: a mount may be suspended. */
+  readonly keepsSessions?: boolean;
+  /** A planted bug. */
+  readonly bug?: Partial<MountRules>;
 }
 
 /** Averages of one call. The first four lie on its critical path. */
@@ -54,15 +59,15 @@ export class WaitBed {
   readonly #chains: CauseChains;
   #writtenBytes = 0;
 
-  private constructor({ serverCount = 3, shardCount = 4 * serverCount }: WaitBedOptions) {
+  private constructor({ serverCount = 3, shardCount = 4 * serverCount, keepsSessions = true, bug }: WaitBedOptions) {
     assert(serverCount >= 3, "commits need messages");
     const sim = new Simulation({ seed: 1 });
     const plan: MountPlan = {
       ...drawMountPlan(sim.random),
-      ...{ serverCount, placement: { shardCount, isScattered: false }, keepsSessions: true, defragments: false, hasUsualSizes: true },
+      ...{ serverCount, placement: { shardCount, isScattered: false }, keepsSessions, defragments: false, hasUsualSizes: true },
       ...{ logFileBytes: 8 << 20, logChunkBytes: 2 << 20, compactBytes: 16 << 20, runsMax: 256 },
     };
-    this.cluster = new SimCluster({ sim, plan, rules: standardMountRules, filterIo: (io) => this.#countWrites(io) });
+    this.cluster = new SimCluster({ sim, plan, rules: { ...standardMountRules, ...bug }, filterIo: (io) => this.#countWrites(io) });
     this.cluster.wires.delayUs = () => oneWayUs;
     this.#chains = new CauseChains(this.cluster);
   }

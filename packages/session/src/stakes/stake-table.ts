@@ -1,0 +1,279 @@
+/**
+ * Which session may write which bytes of the files that have several writers
+ * (docs/internals/stakes.md).
+ *
+ * A stand-in holds the lease to write such a file, as if it were a session. So whoever asks for a
+ * lease collects all open writes by an ordinary recall, and need know nothing of stakes.
+ * Invariants:
+ *  1. A file has stakes only while its stand-in has the lease. No two of them have a common byte.
+ *  2. No request of a recalled stake waits. So the end of a stake never waits for another one.
+ */
+import { isSlotKey, OwnedRanges, RecentMap } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, LeaseKey, Recall } from "@cfs/core";
+import type { Inode, StakeAnswer, StakeRequest } from "@cfs/namespace";
+import type { LeaseTable, LeaseWait } from "../leases/lease-table.ts";
+import { StakeRests, writesPerRecall } from "./stake-rests.ts";
+
+export interface StakeAsk {
+  readonly session: ClientId;
+  readonly request: StakeRequest & { readonly kind: "stake" | "collect" };
+  /** The file as it is now, or the answer if it can have no stakes. */
+  readonly look: () => Inode | (StakeAnswer & { readonly kind: "refused" });
+  readonly answer: (answer: StakeAnswer) => void;
+}
+
+interface Stake {
+  readonly session: ClientId;
+  readonly number: number;
+  readonly file: StakedFile;
+  /** Since when somebody waits for its end, and who; null before. */
+  recall: { readonly waiter: ClientId; readonly sinceMs: number } | null;
+}
+
+/** It exists while it has a stake or a request. */
+interface StakedFile {
+  readonly ino: InodeNumber;
+  readonly standIn: ClientId;
+  lease: "asked" | "held" | "recalled";
+  readonly stakes: Set<Stake>;
+  readonly ranges: OwnedRanges<Stake>;
+  readonly waiting: Set<StakeAsk>;
+  /** Who has asked last, and how often in a row. */
+  asker: ClientId;
+  askCount: number;
+  stakedMs: number;
+}
+
+const standInPrefix = "writers of ";
+/** A stake with so many ranges ends, and its mount begins another one without a wait. */
+const stakeRangesMax = 4_096;
+const forecastRecordsMax = 128;
+const sessionStakesMax = 256;
+/** Of all files of the node: about 120 MiB. Above half of that, stakes end sooner. */
+const rangesMax = 1 << 20;
+const stakeRangesMin = 256;
+const lastWritersMax = 4_096;
+const waitingMax = 16_384;
+/** After so many requests in a row a mount is alone, and the lease saves it the round trips. */
+const lonelyAsksMax = 256;
+/** After so long without new stakes, readers are better off with leases and their caches. */
+const quietMs = 1_000;
+const refused: StakeAnswer = { kind: "refused", restMs: 0 };
+const refusedForLong: StakeAnswer = { kind: "refused", restMs: 3_000 };
+
+export function isStandIn(session: ClientId): boolean {
+  return session.startsWith(standInPrefix);
+}
+
+export class StakeTable {
+  readonly #leases: LeaseTable;
+  readonly #files: Map<LeaseKey, StakedFile> = new Map();
+  readonly #bySession: Map<ClientId, Map<number, Stake>> = new Map();
+  readonly #recalled: Set<Stake> = new Set();
+  readonly #rests = new StakeRests();
+  /** Of files without stakes. A stand-in counts as another writer for all. */
+  readonly #lastWriters = new RecentMap<InodeNumber, { readonly session: ClientId; readonly atMs: number }>(lastWritersMax);
+  #rangeCount = 0;
+
+  constructor(leases: LeaseTable) {
+    this.#leases = leases;
+  }
+
+  /** Answers once, now or later. */
+  ask(ask: StakeAsk): void {
+    const refusal = this.#refusalOf(ask);
+    if (refusal !== null) return ask.answer(refusal);
+    const file = this.#files.get(ask.request.ino) ?? this.#open(ask);
+    file.askCount = file.asker === ask.session ? file.askCount + 1 : 1;
+    file.asker = ask.session;
+    file.waiting.add(ask);
+    this.#serve(file, ask);
+  }
+
+  cancel(ask: StakeAsk): void {
+    const file = this.#files.get(ask.request.ino);
+    if (file?.waiting.delete(ask) === true) this.#goOn(file);
+  }
+
+  #refusalOf({ session, request }: StakeAsk): StakeAnswer | null {
+    const [file, nowMs, { reaches }] = [this.#files.get(request.ino), this.#leases.nowMs(), this.#leases];
+    const restMs = this.#rests.leftMs(request.ino, nowMs);
+    if (restMs > 0) return { kind: "refused", restMs };
+    if (file === undefined) return request.kind === "stake" && this.#isContended(session, request.ino) ? null : refused;
+    // A tenant must not wait for another one, so a stand-in speaks for one tenant only.
+    if (reaches.of(session)?.root !== reaches.of(file.standIn)?.root || file.waiting.size >= waitingMax) return refusedForLong;
+    if (request.kind === "collect") return nowMs > file.stakedMs + quietMs ? refused : null;
+    return file.asker === session && file.askCount >= lonelyAsksMax ? refused : null;
+  }
+
+  /** A single writer takes the lease, also among readers. */
+  #isContended(session: ClientId, ino: InodeNumber): boolean {
+    const [last, atMs] = [this.#lastWriters.get(ino), this.#leases.nowMs()];
+    this.#lastWriters.set(ino, { session, atMs });
+    return (last !== undefined && last.session !== session && atMs <= last.atMs + quietMs) || this.#leases.isWrittenByOther(session, ino);
+  }
+
+  #open({ session, request: { ino } }: StakeAsk): StakedFile {
+    const standIn = `${standInPrefix}${ino}` as ClientId;
+    const use = { asker: session, askCount: 0, stakedMs: this.#leases.nowMs() };
+    const file: StakedFile = { ino, standIn, lease: "asked", stakes: new Set(), ranges: new OwnedRanges(), waiting: new Set(), ...use };
+    this.#files.set(ino, file);
+    this.#leases.reaches.set(standIn, this.#leases.reaches.of(session));
+    this.#leases.request(standIn, { key: ino, mode: "write" }, (granted) => this.#soon(file, () => this.#leased(file, granted)));
+    return file;
+  }
+
+  /** The lease table must not be called from its own callbacks. */
+  #soon(file: StakedFile, work: () => void): void {
+    queueMicrotask(() => (this.#files.get(file.ino) === file ? work() : undefined));
+  }
+
+  #leased(file: StakedFile, granted: readonly GrantedLease[]): void {
+    for (const lease of granted) {
+      if (isSlotKey(lease.key)) this.#leases.keep(file.standIn, [{ ...lease, key: file.ino }]);
+      if (lease.key !== file.ino) this.#leases.release(file.standIn, { ...lease, mode: "none" });
+    }
+    file.lease = "held";
+    this.#goOn(file);
+  }
+
+  /** The lease table asks a stand-in to give way. That keeps no other lease than on its file. */
+  recallStandIn(standIn: ClientId, { key }: Recall): void {
+    const file = this.#files.get(key);
+    if (file?.standIn !== standIn) return;
+    this.#soon(file, () => {
+      file.lease = "recalled";
+      for (const stake of file.stakes) this.#recall(stake, standIn);
+      this.#goOn(file);
+    });
+  }
+
+  #recall(stake: Stake, waiter: ClientId): void {
+    if (stake.recall !== null) return;
+    stake.recall = { waiter, sinceMs: this.#leases.nowMs() };
+    this.#recalled.add(stake);
+    this.#leases.onRecall(stake.session, { key: stake.file.ino, mode: "none", number: stake.number, kind: "stake" });
+    for (const ask of stake.file.waiting) if (this.#stakeOf(ask) === stake) this.#serve(stake.file, ask);
+  }
+
+  #stakeOf({ session, request }: StakeAsk): Stake | undefined {
+    return request.kind === "stake" ? this.#bySession.get(session)?.get(request.number) : undefined;
+  }
+
+  #serve(file: StakedFile, ask: StakeAsk): void {
+    const answer = this.#answerOf(file, ask);
+    if (answer !== null && file.waiting.delete(ask)) ask.answer(answer);
+  }
+
+  /** Null while the request has to wait. */
+  #answerOf(file: StakedFile, ask: StakeAsk): StakeAnswer | null {
+    const [{ session, request }, own] = [ask, this.#stakeOf(ask)];
+    const countMax = 2 * this.#rangeCount < rangesMax ? stakeRangesMax : stakeRangesMin;
+    if (own !== undefined && (own.recall !== null || own.file !== file || file.ranges.countOf(own) >= countMax)) return { kind: "ended" };
+    if (file.lease !== "held") return null;
+    const owners = file.ranges.ownersIn(request.offsetBytes, request.offsetBytes + request.lengthBytes);
+    // A read waits for the commands of its own session anyway.
+    const inTheWay = owners.filter((stake) => (request.kind === "stake" ? stake !== own : stake.session !== session));
+    for (const stake of inTheWay) this.#recall(stake, session);
+    if (inTheWay.length > 0) return null;
+    const inode = ask.look();
+    if (inode.kind === "refused") return inode;
+    if (request.kind === "collect") return { kind: "granted", count: 0, inode };
+    if (this.#rangeCount >= rangesMax || (own === undefined && this.countOf(session) >= sessionStakesMax)) return refusedForLong;
+    return { kind: "granted", count: this.#grant(own ?? this.#begin(file, session, request.number), request), inode };
+  }
+
+  #begin(file: StakedFile, session: ClientId, number: number): Stake {
+    const stake: Stake = { session, number, file, recall: null };
+    file.stakes.add(stake);
+    this.#bySession.set(session, (this.#bySession.get(session) ?? new Map<number, Stake>()).set(number, stake));
+    return stake;
+  }
+
+  /** Returns how many records of the forecast were free. Nobody is recalled for a forecast. */
+  #grant(stake: Stake, { offsetBytes, lengthBytes, recordBytes, strideBytes, count }: StakeRequest & { readonly kind: "stake" }): number {
+    const { ranges } = stake.file;
+    const [before, countMax] = [ranges.countOf(stake), recordBytes === 0 ? 0 : Math.min(count, forecastRecordsMax)];
+    ranges.tryAdd(stake, offsetBytes, offsetBytes + lengthBytes);
+    let grantedCount = 0;
+    for (let at = offsetBytes; grantedCount < countMax; at += strideBytes, grantedCount++)
+      if (!Number.isSafeInteger(at + recordBytes) || !ranges.tryAdd(stake, at, at + recordBytes)) break;
+    this.#rangeCount += ranges.countOf(stake) - before;
+    stake.file.stakedMs = this.#leases.nowMs();
+    return grantedCount;
+  }
+
+  /** All writes of the stake are applied. */
+  unstake(session: ClientId, { ino, number, writeCount }: StakeRequest & { readonly kind: "unstake" }): void {
+    const stake = this.#bySession.get(session)?.get(number);
+    if (stake?.file.ino !== ino) return;
+    this.#remove(stake);
+    // A recall of the lease counts once, however many stakes it ends.
+    const isLoss = stake.file.lease === "recalled" ? stake.file.stakes.size === 0 : stake.recall !== null;
+    if (writeCount >= writesPerRecall) this.#rests.noteGain(ino);
+    else if (isLoss) this.#rests.noteLoss(ino, this.#leases.nowMs());
+    this.#goOn(stake.file);
+  }
+
+  #remove(stake: Stake): void {
+    const [{ file, session }, own] = [stake, this.#bySession.get(stake.session)];
+    this.#rangeCount -= file.ranges.countOf(stake);
+    file.ranges.drop(stake);
+    file.stakes.delete(stake);
+    this.#recalled.delete(stake);
+    if (own?.delete(stake.number) === true && own.size === 0) this.#bySession.delete(session);
+  }
+
+  #goOn(file: StakedFile): void {
+    if (file.lease === "held") for (const ask of file.waiting) this.#serve(file, ask);
+    if (file.stakes.size > 0 || (file.lease === "asked" && file.waiting.size > 0) || this.#files.get(file.ino) !== file) return;
+    this.#files.delete(file.ino);
+    this.#leases.drop(file.standIn);
+    this.#lastWriters.set(file.ino, { session: file.standIn, atMs: this.#leases.nowMs() });
+    // They come behind those that have asked for the lease.
+    for (const ask of file.waiting) this.ask(ask);
+  }
+
+  /** The session has no command under way, and uses these stakes no more. */
+  drop(session: ClientId, within: (key: LeaseKey) => boolean = () => true): void {
+    const stakes = [...(this.#bySession.get(session)?.values() ?? [])].filter(({ file }) => within(file.ino));
+    for (const stake of stakes) this.#remove(stake);
+    for (const { file } of stakes) this.#goOn(file);
+  }
+
+  /** After `LeaseTable.extract`: forgets these files, and returns who had stakes there. */
+  extract(within: (key: LeaseKey) => boolean): { readonly session: ClientId; readonly ino: InodeNumber }[] {
+    const files = [...this.#files.values()].filter(({ ino }) => within(ino));
+    const stakes = files.flatMap((file) => [...file.stakes]);
+    for (const stake of stakes) this.#remove(stake);
+    for (const { ino, standIn } of files) {
+      this.#files.delete(ino);
+      this.#leases.drop(standIn);
+    }
+    return stakes.map(({ session, file }) => ({ session, ino: file.ino }));
+  }
+
+  countOf(session: ClientId): number {
+    return this.#bySession.get(session)?.size ?? 0;
+  }
+
+  isWaitedFor(session: ClientId): boolean {
+    return [...(this.#bySession.get(session)?.values() ?? [])].some(({ recall }) => recall !== null);
+  }
+
+  /** The waits for stakes and for leases, with sessions in the place of stand-ins. */
+  waits(): LeaseWait[] {
+    const fileOf = (id: ClientId): StakedFile | undefined =>
+      isStandIn(id) ? this.#files.get(Number(id.slice(standInPrefix.length))) : undefined;
+    const holdersOf = (id: ClientId): ClientId[] => (isStandIn(id) ? Array.from(fileOf(id)?.stakes ?? [], ({ session }) => session) : [id]);
+    const waits = this.#leases.waits().map((wait): LeaseWait => {
+      return { ...wait, waiter: fileOf(wait.waiter)?.asker ?? wait.waiter, holders: wait.holders.flatMap(holdersOf) };
+    });
+    for (const { session, file, recall } of this.#recalled) {
+      if (recall === null || (isStandIn(recall.waiter) && file.waiting.size === 0)) continue;
+      const waiter = isStandIn(recall.waiter) ? file.asker : recall.waiter;
+      waits.push({ waiter, holders: [session], key: file.ino, ino: file.ino, mode: "write", sinceMs: recall.sinceMs });
+    }
+    return waits;
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Writes and reads of a file on which this mount has no lease, because several mounts write it.
+ *
+ * Invariant: when such a call returns, the kernel has no page from it. So the end of a stake needs
+ * nothing of the kernel, and a range need not be aligned.
+ */
+import { waitAtMost } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { fileSizeMax, touchShared } from "@cfs/namespace";
+import type { Write } from "@cfs/namespace";
+import type { CommandRunner } from "../commands/command-runner.ts";
+import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
+import type { WriteRuns } from "../commands/write-runs.ts";
+import type { FileHandle } from "../operations/handles.ts";
+import type { QuotaGate } from "../quotas/quota-gate.ts";
+import type { Remote } from "../remote.ts";
+import type { Awaitable, Invalidation, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
+import type { StakeQuestion, Stakes } from "./stakes.ts";
+
+export interface StakedContentParts {
+  readonly stakes: Stakes;
+  readonly remote: Pick<Remote, "read">;
+  readonly commands: Pick<CommandRunner, "now">;
+  readonly runs: WriteRuns;
+  readonly space: SpaceGate;
+  readonly quotas: QuotaGate;
+  readonly clock: Clock;
+  readonly invalidate: (what: Invalidation, done: () => void) => void;
+}
+
+/** An earlier invalidation of the file may wait for the page that this write has locked. */
+const dropMsMax = 100;
+const plain = { type: "write", source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false, isShared: true } as const;
+
+export class StakedContent {
+  readonly #parts: StakedContentParts;
+  readonly #pageBytes: number;
+
+  constructor(parts: StakedContentParts, { pageBytes }: { readonly pageBytes: number }) {
+    this.#parts = parts;
+    this.#pageBytes = pageBytes;
+  }
+
+  /** Inside a step, for a write that does not append. False if it needs the lease. */
+  write(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, question: SpaceQuestion & StakeQuestion): boolean {
+    const { stakes, commands, runs, space, quotas } = this.#parts;
+    if (options.fromPageCache || file.guard !== undefined || offsetBytes + data.length > fileSizeMax) return false;
+    const inode = stakes.cover(file, offsetBytes, data.length, question);
+    if (inode === null) return false;
+    const range = { ino: file.ino, offsetBytes, lengthBytes: data.length };
+    space.check(data.length, question, range);
+    const charge = quotas.checkContent(inode, data.length, { ...range, question });
+    const command: Write = { ...plain, ...range, caller: options.caller ?? file.caller, time: commands.now() };
+    runs.apply(command, data, { inode, missingBytes: stakes.noteWrite(file, offsetBytes, data.length) });
+    charge?.();
+    // The next write has this as its basis, in case that it comes late.
+    inode.sizeBytes = Math.max(inode.sizeBytes, offsetBytes + data.length);
+    touchShared(inode, command);
+    return true;
+  }
+
+  /** After a write through the page cache. The kernel keeps only pages that it has filled whole. */
+  dropPages(ino: InodeNumber, writtenAt: number, writtenBytes: number): Awaitable<number> {
+    const { clock, invalidate } = this.#parts;
+    const offsetBytes = Math.ceil(writtenAt / this.#pageBytes) * this.#pageBytes;
+    const lengthBytes = Math.floor((writtenAt + writtenBytes) / this.#pageBytes) * this.#pageBytes - offsetBytes;
+    if (lengthBytes <= 0) return writtenBytes;
+    const dropped = new Promise<void>((resolve) => invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }, resolve));
+    return waitAtMost(clock, dropMsMax, dropped).then(() => writtenBytes);
+  }
+
+  /** Returns null, or resolves with null, if the read needs the lease. */
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult | null> | null {
+    const { stakes, remote } = this.#parts;
+    const endBytes = offsetBytes + lengthBytes;
+    if (wait?.isDirect !== true || lengthBytes === 0 || endBytes > fileSizeMax || !stakes.mayCollect(ino, endBytes)) return null;
+    return stakes
+      .collect(ino, offsetBytes, lengthBytes)
+      .then((isThere) => (isThere ? remote.read(ino, offsetBytes, lengthBytes, wait) : null));
+  }
+}
