@@ -10,6 +10,7 @@ import { cellModel, isQuery, withFileDivided } from "./cell-model.ts";
 import type { Input, Output } from "./cell-model.ts";
 import { FileScene } from "./file-scene.ts";
 import { NamesScene } from "./names-scene.ts";
+import { lookOn } from "./onlooker.ts";
 import { QuotaScene } from "./quota-scene.ts";
 import { RelayScene } from "./relay-scene.ts";
 import type { Scene, Viewed } from "./scene.ts";
@@ -128,12 +129,15 @@ export class SceneRun {
   async #work(writer: Writer, thinkMeanUs: number, syncRate: number): Promise<void> {
     const [{ random, kernel }, scene] = [writer, this.#scene];
     const { suspensionCount } = kernel.mounted;
+    const looks = this.#random.fork(`onlooker ${writer.rank}`);
+    const lookRate = this.#random.fork("onlookers").pick([0, 0.05, 0.4]);
     for (let step = 0; step < stepsOfEach; step++) {
       if (random.chance(0.7)) await kernel.caches.link.pass(random.exponential(thinkMeanUs));
       this.stepCount++;
       for (const { stepCount, run } of this.#events)
         if (stepCount === this.stepCount) this.#site.cluster.sim.queue.schedule(random.below(1_000), run);
-      await scene.step(writer);
+      const probe = scene.probes !== undefined && looks.chance(lookRate) ? looks.pick(scene.probes()) : null;
+      await Promise.all([scene.step(writer), probe && kernel.caches.link.pass(looks.exponential(200)).then(() => lookOn(writer, probe))]);
       if (writer.mustSync || random.chance(syncRate)) await writer.sync(scene.mayConflict);
     }
     await scene.leave?.(writer);

@@ -13,13 +13,13 @@ export interface Stage {
   readonly hasVictim: boolean;
 }
 
-/** A file of a snapshot. */
+/** A file, as a snapshot or an onlooker finds it. */
 export interface Viewed {
   readonly mode: number;
   read(offsetBytes: number, lengthBytes: number): Promise<Buffer>;
 }
 
-/** A query that a snapshot answers, at some moment while it is being made. */
+/** A query for these two. A snapshot answers it at some moment while it is being made. */
 export interface Probe {
   readonly input: Input;
   readonly path: string;
