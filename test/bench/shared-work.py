@@ -6,20 +6,22 @@ in place of a figure, and makes the exit code 1. README.md explains the steps an
 """
 import itertools, json, multiprocessing, os, re, shutil, sqlite3, subprocess, sys, tempfile, time
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 
 SECONDS = float(os.environ.get("SECONDS_R", 4))
+WANTED = os.environ.get("STEPS_R", "").split()
 GIT_TREE = os.environ.get("GIT_TREE", "/usr/include/linux")
 PG_SCALE = os.environ.get("PG_SCALE", "4")
 # The first two are the sizes of ior-hard and mdtest-hard in IO500. Neither fills whole blocks.
 RECORD_BYTES = 47_008
 SMALL_BYTES = 3_901
 OBJECT_BYTES = 20_000
-RECORDS_MAX = 3_000
+RECORDS_MAX = 12_000  # of all mounts together
 FAN_OUT = 64
 RANDOM = os.urandom(8 << 20)
+COSTS = {}  # of the step that has just run
 ROOTS = [f"{os.path.abspath(mount)}/shared-work-{os.getpid()}" for mount in sys.argv[1:]]
 
 
@@ -56,6 +58,15 @@ class Window:
             if time.monotonic() - began >= SECONDS:
                 break
         self.rate = self.count / (time.monotonic() - began)
+
+
+def system_seconds():
+    """The CPU time of all processes in the network namespace NETNS: servers and mounts."""
+    ticks = 0
+    for pid in execute("ip", "netns", "pids", os.environ["NETNS"]).split():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def records(root, owner, window, writes):
@@ -95,9 +106,13 @@ def together(work, limits, shift):
     # Only forked processes have the same RANDOM.
     with ProcessPoolExecutor(len(ROOTS), multiprocessing.get_context("fork")) as pool:
         pool.submit(int).result()  # starts the processes before the clock
+        used = system_seconds() if "NETNS" in os.environ else None
         began = time.monotonic()
         counts = list(pool.map(work, roots, owners, map(Window, limits)))
-        return counts, sum(counts) / (time.monotonic() - began)
+        rate = sum(counts) / (time.monotonic() - began)
+        if used is not None:
+            COSTS["cpuUs"] = round((system_seconds() - used) * 1e6 / sum(counts))
+        return counts, rate
 
 
 def execute(*words, **options):
@@ -109,7 +124,7 @@ def execute(*words, **options):
 
 def one_file():
     store(f"{ROOTS[0]}/records", b"")
-    counts, rate = together(partial(records, writes=True), [RECORDS_MAX] * len(ROOTS), 0)
+    counts, rate = together(partial(records, writes=True), [RECORDS_MAX // len(ROOTS)] * len(ROOTS), 0)
     yield rate * RECORD_BYTES / 1e6
     _, rate = together(partial(records, writes=False), counts, 1)
     yield rate * RECORD_BYTES / 1e6
@@ -207,14 +222,21 @@ WORKLOADS = [
 def main():
     if len(ROOTS) < 2 or not all(map(os.path.isdir, sys.argv[1:])):
         sys.exit("name two or more mount points of one file system: shared-work.py MOUNT MOUNT...")
+    known = [step[:2] for _, _, names in WORKLOADS for step in names.split()]
+    if not set(WANTED) <= set(known):
+        sys.exit(f"STEPS_R takes only these: {' '.join(known)}")
     os.umask(0o022)
     os.mkdir(ROOTS[0])
     exit_code = 0
     for workload, unit, names in WORKLOADS:
         steps = names.split()
+        # A step needs those before it in its workload.
+        while WANTED and steps and steps[-1][:2] not in WANTED:
+            steps.pop()
         try:
-            for figure in workload():
-                print(json.dumps({"step": steps.pop(0), unit: round(figure, 4)}), flush=True)
+            for figure in itertools.islice(workload(), len(steps)):
+                print(json.dumps({"step": steps.pop(0), unit: round(figure, 4), **COSTS}), flush=True)
+                COSTS.clear()
         except (OSError, sqlite3.Error, subprocess.TimeoutExpired) as reason:
             exit_code = 1
             for step in steps:
