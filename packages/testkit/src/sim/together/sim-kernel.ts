@@ -72,7 +72,11 @@ export class SimKernel {
 
   async withFile<Result>(path: string, mode: OpenMode, work: (file: KernelFile) => Promise<Result>): Promise<Result> {
     const file = await this.open(path, mode);
-    return work(file).finally(() => file.close());
+    try {
+      return await work(file);
+    } finally {
+      await file.close();
+    }
   }
 
   /** As the libraries of most languages do it: with an fstat(2) after the open. */
