@@ -43,7 +43,7 @@ import { quotasOf } from "./quotas/quota-remote.ts";
 import type { Remote } from "./remote.ts";
 import { StakedContent } from "./stakes/staked-content.ts";
 import { Stakes } from "./stakes/stakes.ts";
-import { inlinePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
+import { inlinePrefetchOptions, leasePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type { Invalidation } from "./vfs.ts";
 
@@ -130,6 +130,7 @@ export abstract class VfsAssembly {
     const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
     this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
+    fetcher.leasePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, leasePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     this.#listenToParts(seals, logger);

@@ -66,6 +66,11 @@ export function namePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOption
   return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500, fits };
 }
 
+/** For known names of files that others had. The first misses make them give all leases back. */
+export function leasePrefetchOptions(options: CachedVfsOptions): PrefetchOptions {
+  return { ...namePrefetchOptions(options), missesMin: 6, entriesPerMiss: 100 };
+}
+
 export function inlinePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
   // At 2 KiB a file, what is fetched fills half of the budget.
   const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inlineBytes / 4096));

@@ -115,7 +115,7 @@ interface RecordFlags {
 const mayShareFlag = 0x80;
 const writerFlag = 0x40;
 
-const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead"];
+const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead", "ifFree"];
 
 function flagsOf({ withInline, lease, mayShare, isWriter }: RecordFlags): number {
   return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1) | (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0);

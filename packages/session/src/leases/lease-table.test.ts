@@ -120,6 +120,16 @@ test("a session that changes one file after the other may write all that only it
   expect([bed.table.held(bob, file(205)), bed.table.held(bob, file(1))]).toEqual(["write", "read"]);
 });
 
+test("a session that changes one file after the other gets leases to write along, and others none from a listing", () => {
+  const bed = Bed.split(160, "read");
+  for (const number of [201, 202, 203]) bed.ask(bob, file(number), "write");
+  const along = (session: ClientId, number: number, isListed: boolean) => bed.table.tryAlong(session, file(number), isListed)?.mode;
+  expect([along(bob, 204, true), along(bob, 1, true)]).toEqual(["write", "read"]);
+  expect([along(ada, 205, true), along(ada, 205, false)]).toEqual([undefined, "read"]);
+  bed.table.nowMs = () => 60_000;
+  expect([along(bob, 206, true), along(ada, 207, true)]).toEqual(["read", "read"]);
+});
+
 test("a lease that is on its way to a session survives its split", () => {
   const bed = Bed.split(1, "read");
   const [newer] = bed.ask(ada, file(1), "write");

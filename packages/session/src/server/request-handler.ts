@@ -308,6 +308,12 @@ export class RequestHandler {
           sendError(send, reason, leases);
         }
       });
+    if (lease === "ifFree" && !sharing.mayRead(clientId, ino)) {
+      const free = sharing.tryAlong(clientId, ino, true);
+      if (free === null) throw new CfsError("BUSY", `another mount uses inode ${ino}`);
+      safely([free]);
+      return null;
+    }
     if (isLeaseToWrite(lease) || !sharing.mayRead(clientId, ino))
       return this.#take(clientId, [{ key: ino, mode: isLeaseToWrite(lease) ? "write" : "read", ...(mayShare && { mayShare }) }], safely);
     safely(noLeases);

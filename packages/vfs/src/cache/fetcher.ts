@@ -4,7 +4,7 @@
  * Invariant: an answer is taken in only when it was asked in this session and the state still accepts it (partial-state.ts);
  * a refused answer is no error, the step asks again.
  */
-import { assert } from "@cfs/core";
+import { assert, slotOfKey } from "@cfs/core";
 import type { InodeNumber, Name, RecordLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import type { Durability } from "../commands/durability.ts";
@@ -48,6 +48,7 @@ export class Fetcher {
   readonly #keptNames: KeptNames;
   /** Set after construction, because prefetching fetches pages through here. */
   namePrefetch: DirectoryPrefetch | null = null;
+  leasePrefetch: DirectoryPrefetch | null = null;
   inlinePrefetch: DirectoryPrefetch | null = null;
 
   constructor(parts: FetcherParts) {
@@ -117,6 +118,15 @@ export class Fetcher {
     return page && { question, entries: page.entries.map((entry) => this.#trueEntry(entry, question)), isEnd: page.isEnd };
   }
 
+  /** A directory that nobody waits for yet, without a recall. Fails if another mount writes it. */
+  async inodeAhead(ino: InodeNumber): Promise<void> {
+    if (this.#remote.sharesWork !== true || this.#remote.dark?.has(ino) === true || this.#state.inUse(ino)?.length !== 0) return;
+    const question = this.#askSettled();
+    const inode = await this.#remote.fetchInode(ino, false, "ifFree");
+    if (this.mayTake(question, ino)) this.#state.learnInode(ino, inode, question.seq);
+    this.#state.settle();
+  }
+
   /** Resolves when the server of the directory has applied its commands up to the result. */
   async #whenApplied(parent: InodeNumber): Promise<number> {
     const { lastSeq } = this.#durability;
@@ -148,6 +158,10 @@ export class Fetcher {
       if (isContested && this.#leases.isWriter(parent)) return this.#keptNames.noteMiss(parent);
       return this.namePrefetch?.noteMiss(parent, () => name) ?? null;
     }
+    const { via } = missing;
+    // A listing brings no lease on a file that is contested, or that another node may serve.
+    if (via !== undefined && slotOfKey(via.parent) === slotOfKey(missing.ino) && !this.#leases.isContested(missing.ino))
+      return this.#leases.isHeld(via.parent) ? (this.leasePrefetch?.noteMiss(via.parent, () => via.name) ?? null) : null;
     if (missing.kind !== "inode" || !missing.withInline) return null;
     const known = this.#state.peekInode(missing.ino);
     if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;

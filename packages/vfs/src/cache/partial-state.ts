@@ -110,6 +110,13 @@ export class PartialState implements State {
     return this.#refuse({ kind: "inode", ino, withInline: false });
   }
 
+  /** As `inode`, for what a name leads to. */
+  child(parent: InodeNumber, name: Name, { ino, kind }: Dirent): Inode | null {
+    if (kind === "directory") return this.inode(ino);
+    if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
+    return this.#refuse({ kind: "inode", ino, withInline: false, via: { parent, name } });
+  }
+
   /** As `inode`, for a caller that uses neither the times nor the counts of a directory. */
   rights(ino: InodeNumber): Inode | null {
     if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);

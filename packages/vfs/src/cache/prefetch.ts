@@ -19,6 +19,8 @@ export interface PrefetchOptions {
   readonly entriesMax: number;
   /** A run begins at 2 misses, and one more for this many entries: reading a large directory must be worth it. */
   readonly entriesPerMiss: number;
+  /** Takes the place of these 2. */
+  readonly missesMin?: number;
   /** The directory would push nothing out. Then it may be larger, and old misses count too. */
   readonly fits?: (held: PartialState["held"], entryCount: number) => boolean;
 }
@@ -129,7 +131,7 @@ export class DirectoryPrefetch {
     const entryCount = this.#state.peekInode(parent)?.inode?.entryCount;
     if (entryCount === undefined || misses < (this.#state.shares?.missesMin(parent, entryCount) ?? 0)) return false;
     if (entryCount > this.#options.entriesMax && this.#options.fits?.(this.#state.held, entryCount) !== true) return false;
-    return misses >= 2 + Math.floor(entryCount / this.#options.entriesPerMiss);
+    return misses >= (this.#options.missesMin ?? 2) + Math.floor(entryCount / this.#options.entriesPerMiss);
   }
 
   #begin(parent: InodeNumber, watched: Watched): Run {

@@ -3,8 +3,8 @@
  *
  * Each listing names subdirectories. When a program lists one of these soon afterwards, it walks
  * the tree. Then the next directories are fetched in the order of a depth-first walk.
- * Invariants: fetches stay within a window at the front of the walk. Only directories with a
- * lease are fetched, so no other mount has to give anything back.
+ * Invariants: fetches stay within a window at the front of the walk. No other mount has to give
+ * anything back for them.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Leases } from "../leases/leases.ts";
@@ -12,8 +12,8 @@ import type { FetchedPage, Fetcher } from "./fetcher.ts";
 import type { PartialState } from "./partial-state.ts";
 
 export interface WalkAheadParts {
-  readonly fetcher: Pick<Fetcher, "pageAhead" | "learnPage">;
-  readonly state: Pick<PartialState, "directory">;
+  readonly fetcher: Pick<Fetcher, "inodeAhead" | "pageAhead" | "learnPage">;
+  readonly state: Pick<PartialState, "directory" | "peekInode">;
   readonly leases: Pick<Leases, "isHeld" | "isContested">;
   readonly clock: Clock;
 }
@@ -21,7 +21,8 @@ export interface WalkAheadParts {
 /** A directory that a listing has named, and that nobody has listed yet. */
 interface Expected {
   readonly ino: InodeNumber;
-  readonly entryCount: number;
+  /** Null: the listing has not shown its inode, as a rule because another node serves it. */
+  entryCount: number | null;
   isAsked: boolean;
 }
 
@@ -40,6 +41,7 @@ export class WalkAhead {
   /** The directory that the walk needs first is the last one. */
   #stack: Expected[] = [];
   readonly #inFlight: Map<InodeNumber, Promise<void>> = new Map();
+  #openingCount = 0;
   #listedMs = 0;
   /** Expected directories that this walk has listed. */
   #hitCount = 0;
@@ -65,8 +67,8 @@ export class WalkAhead {
   /** Notes the subdirectories in a page of `parent`. The walk gets to them right after `parent`. */
   learned(parent: InodeNumber, { entries }: FetchedPage): void {
     const below: Expected[] = [];
-    for (const { inode } of entries) {
-      if (inode !== null && inode.entryCount > 0) below.push({ ino: inode.ino, entryCount: inode.entryCount, isAsked: false });
+    for (const { ino, kind, inode } of entries) {
+      if (kind === "directory" && inode?.entryCount !== 0) below.push({ ino, entryCount: inode?.entryCount ?? null, isAsked: false });
     }
     if (below.length === 0 || this.#stack.length + below.length > expectedMax) return;
     const at = this.#stack.findLastIndex((one) => one.ino === parent);
@@ -77,12 +79,29 @@ export class WalkAhead {
     if (this.#hitCount === 0) return;
     let entryCount = 0;
     for (const next of this.#stack.slice(-windowDirectories).toReversed()) {
-      if (next.entryCount > entriesMax) continue;
-      entryCount += next.entryCount;
+      if ((next.entryCount ?? 0) > entriesMax) continue;
+      entryCount += next.entryCount ?? 0;
       if (entryCount > this.#windowEntries || this.#inFlight.size >= batchDirectories) return;
-      if (!next.isAsked && this.#isWanted(next.ino)) this.#inFlight.set(next.ino, this.#fetch(next));
+      if (!next.isAsked && next.entryCount === null) {
+        if (this.#openingCount >= batchDirectories) continue;
+        this.#open(next);
+      } else if (!next.isAsked && this.#isWanted(next.ino)) this.#inFlight.set(next.ino, this.#fetch(next));
       next.isAsked = true;
     }
+  }
+
+  /** The first request to a shard needs a connection and a commit. The walk goes on meanwhile. */
+  #open(next: Expected): void {
+    const { fetcher, state } = this.#parts;
+    const end = (): void => {
+      this.#openingCount--;
+      const entryCount = state.peekInode(next.ino)?.inode?.entryCount;
+      if (entryCount === undefined) return;
+      [next.entryCount, next.isAsked] = [entryCount, false];
+      this.#fetchBatch();
+    };
+    this.#openingCount++;
+    (state.peekInode(next.ino) === undefined ? fetcher.inodeAhead(next.ino) : Promise.resolve()).then(end, end);
   }
 
   #isWanted(ino: InodeNumber): boolean {
@@ -93,7 +112,7 @@ export class WalkAhead {
   async #fetch({ ino, entryCount }: Expected): Promise<void> {
     const { fetcher } = this.#parts;
     // After an error the listing asks by itself, and reports what it gets.
-    const page = await fetcher.pageAhead(ino, entryCount).catch(() => null);
+    const page = await fetcher.pageAhead(ino, entryCount ?? 0).catch(() => null);
     this.#inFlight.delete(ino);
     if (page === null || !fetcher.learnPage(ino, page)) return;
     this.learned(ino, page);

@@ -8,7 +8,7 @@
  * in the kernel.
  */
 import { isSlotKey, slotOfKey } from "@cfs/core";
-import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
+import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Name, Recall, WantedLease } from "@cfs/core";
 import { nameKeyOf } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import { compareKeys, Pins } from "../cache/pins.ts";
@@ -27,7 +27,11 @@ import { Turns } from "./turns.ts";
  * `mayShare` with an inode or an attribute: a shared lease will do. With a name: its directory is
  * shared, so the name has a lease of its own.
  */
-export type Needed = Missing & { readonly mayShare?: boolean };
+export type Needed = Missing & {
+  readonly mayShare?: boolean;
+  /** The name that has led to the inode. Its neighbours may be needed next. */
+  readonly via?: { readonly parent: InodeNumber; readonly name: Name };
+};
 
 /** Thrown by a step before its first change: it runs again when the mount has the lease. */
 export class NotLeased extends Error {

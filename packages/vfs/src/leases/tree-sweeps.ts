@@ -29,8 +29,8 @@ const droppedInodesMax = 256;
 
 interface Sweep {
   readonly slots: Set<number>;
-  /** `HeldLeases.useCount` at its first recall. What this mount has used since is not idle. */
-  readonly beginUse: number;
+  /** `HeldLeases.useCount` at an early recall. What this mount has used since is not idle. */
+  beginUse: number;
   inodeCount: number;
   lastMs: number;
   /** The next step comes when `slots` has so many. */
@@ -52,9 +52,13 @@ export class TreeSweeps {
     const usedAt = this.#parts.held.get(key)?.usedAt ?? 0;
     sweep.slots.add(slotOfKey(key));
     if (!isSlotKey(key)) sweep.inodeCount++;
+    if (usedAt > sweep.beginUse) {
+      // The others have come to newer work of this mount.
+      sweep.beginUse = this.#parts.held.useCount;
+      sweep.dueCount = Math.min(sweep.dueCount, sweep.slots.size + beginnings[mode].slotCount);
+    }
     if (sweep.slots.size < sweep.dueCount || sweep.inodeCount < beginnings[mode].inodeCount) return [];
-    // This mount is still making the tree. What is older than the recalled lease is idle too.
-    const keys = this.#nearest(usedAt, Math.max(usedAt, sweep.beginUse), sweep.stepSlots, mode);
+    const keys = this.#nearest(usedAt, sweep.beginUse, sweep.stepSlots, mode);
     // A search reads all leases, so one in vain is repeated ever more seldom.
     sweep.dueCount = sweep.slots.size + (keys.some((other) => slotOfKey(other) !== slotOfKey(key)) ? slotsPerStep : sweep.slots.size);
     sweep.stepSlots = Math.min(4 * sweep.stepSlots, stepSlotsMax);

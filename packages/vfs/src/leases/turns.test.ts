@@ -37,3 +37,19 @@ test("a mount that waits for a fetch is not idle, but its turn ends", () => {
   const fetch = (turns: Turns, atMs: number): void => (atMs === 0 ? turns.busyUntil(new Promise(() => undefined)) : undefined);
   expect([lengthOf("usual", () => undefined), lengthOf("usual", fetch)]).toEqual([4, 50]);
 });
+
+test("after waits in vain turns are left out, until calls conflict again", () => {
+  const clock = new ManualClock();
+  const turns = new Turns(clock);
+  const isWaitedFor = (isUsed = true): boolean => {
+    turns.begin(key);
+    if (isUsed) turns.use(key);
+    const leftMs = turns.leftMs(key);
+    clock.advance(leftMs);
+    return turns.leftMs(key) < leftMs;
+  };
+  expect([...Array(100).keys()].filter(() => isWaitedFor())).toEqual([0, 9, 74]);
+  expect([isWaitedFor(false), isWaitedFor()]).toEqual([true, false]);
+  turns.conflicts(key);
+  expect(isWaitedFor()).toBe(true);
+});

@@ -161,7 +161,7 @@ export class Tree {
     if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
-    const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.inode(dirent.ino);
+    const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.child(parent, name, dirent);
     if (inode !== null) return inode;
     // The server refused a command that we had taken for done: what we know of this directory is
     // wrong.

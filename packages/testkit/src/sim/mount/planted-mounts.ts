@@ -64,6 +64,8 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   releaseNamesAhead: { session: releaseNamesAhead },
   /** A mount goes on in a directory after it has given its shared lease back. */
   sharedLeaseSurvives: { session: sharedLeaseSurvives },
+  /** Of the leases that go back together, the server hears only of the first. */
+  loseLeasesAlong: { sharing: loseLeasesAlong },
   /** The server never hears of the lease on a new file. */
   newFilesHaveNoLease: { session: (session) => void (session.keepLeases = nothing) },
   /** A mount takes for durable what it has only sent. */
@@ -219,6 +221,11 @@ function sharedLeaseSurvives(session: SessionClient): void {
     session.releaseLease({ key: parent, mode: "none", number: answer.leaseNumber }, []);
     return answer;
   };
+}
+
+function loseLeasesAlong({ leases }: Sharing): void {
+  const release = leases.release.bind(leases);
+  leases.release = (session, lease) => release(session, lease);
 }
 
 function trustTheWire(session: SessionClient): void {

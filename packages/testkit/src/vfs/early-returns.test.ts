@@ -1,0 +1,94 @@
+/** A mount gives leases back before others ask, and keeps what it needs itself. */
+import { rootInode } from "@cfs/core";
+import type { InodeNumber, LeaseMode } from "@cfs/core";
+import { expect, test, vi } from "vitest";
+import { newFile, turn, withTwo } from "./fixture.ts";
+import type { Mounted } from "./fixture.ts";
+
+async function makeFiles(mount: Mounted, count: number): Promise<InodeNumber[]> {
+  const files: InodeNumber[] = [];
+  for (let number = 0; number < count; number++) files.push(await mount.make(`${number}`));
+  await mount.vfs.syncAll();
+  return files;
+}
+
+function held({ server, remote }: Mounted, ino: InodeNumber | undefined): LeaseMode {
+  return server.sharing.leases.held(remote.clientId, ino as InodeNumber);
+}
+
+async function changeAll(mount: Mounted, files: readonly InodeNumber[]): Promise<void> {
+  for (const ino of files) await mount.change(ino, { mode: 0o600 });
+  await turn();
+}
+
+test.each([
+  { sharesWork: true, largest: 97 },
+  { sharesWork: false, largest: 1 },
+])("a run of recalls takes all idle leases, after the kernel has forgotten them: %j", ({ sharesWork, largest }) =>
+  withTwo(async (one, other) => {
+    one.remote.sharesWork = sharesWork;
+    const files = await makeFiles(one, 100);
+    await changeAll(other, files.slice(0, 2));
+    await one.attributes(files[50] as InodeNumber);
+    const released = vi.spyOn(one.remote, "releaseLease");
+    const kernel = Promise.withResolvers<void>();
+    one.vfs.onInvalidate = (what, done) => ("ino" in what && what.ino === files[99] ? void kernel.promise.then(done) : done?.());
+    await changeAll(other, files.slice(2, 3));
+    expect(held(one, files[99])).toBe("read");
+    kernel.resolve();
+    while (held(one, files[99]) !== "none") await turn();
+    expect(files.filter((ino) => held(one, ino) !== "none")).toEqual([files[50]]);
+    expect(Math.max(...released.mock.calls.map(([, , details]) => 1 + (details?.along?.length ?? 0)))).toBe(largest);
+  }),
+);
+
+test("after such a run a closed file goes back by itself, but not a second time", () =>
+  withTwo(async (one, other) => {
+    await changeAll(other, await makeFiles(one, 3));
+    const write = async (ino: InodeNumber): Promise<InodeNumber> => {
+      const handle = await one.open(ino);
+      await one.write(handle, 0, "text");
+      await one.vfs.release(handle);
+      return ino;
+    };
+    const first = await write(await one.make("first"));
+    while (one.vfs.leases.isHeld(first)) await turn();
+    await write(first);
+    const second = await write(await one.make("second"));
+    while (one.vfs.leases.isHeld(second) || held(one, second) !== "none") await turn();
+    expect([held(one, first), (await other.attributes(second)).sizeBytes]).toEqual(["write", 4]);
+  }));
+
+test("leases that go back together wait behind a command that uses one of them", () =>
+  withTwo(async (one, other) => {
+    const files = await makeFiles(one, 3);
+    await other.make("neighbour");
+    vi.spyOn(one.server, "makeDurable").mockReturnValue();
+    await changeAll(one, files.slice(2));
+    const released = vi.spyOn(one.remote, "releaseLease");
+    one.vfs.leases.giveBack(files);
+    await turn();
+    expect(released.mock.calls.map(([, , details]) => [details?.along?.length, details?.isAhead])).toEqual([[2, false]]);
+  }));
+
+test("a reader that has listed the files of a writer gets their leases in pages", () =>
+  withTwo(async (one, other) => {
+    await other.open(await other.make("open"));
+    await makeFiles(one, 200);
+    await other.list(rootInode, true);
+    const { callCount } = other.remote;
+    for (let number = 0; number < 200; number++) await other.lookup(`${number}`);
+    expect(other.remote.callCount - callCount).toBeLessThan(10);
+  }));
+
+test("a walk recalls no directory that it does not enter", () =>
+  withTwo(async (one, other) => {
+    const folder = { ...newFile, kind: "directory" } as const;
+    const [entered, passed] = [await one.make("entered", folder), await one.make("passed", folder)];
+    await other.list();
+    const fetched = vi.spyOn(other.remote, "fetchInode");
+    await other.list(entered);
+    await turn();
+    expect(fetched).toHaveBeenCalledWith(passed, false, "ifFree");
+    expect(held(one, passed)).toBe("write");
+  }));
