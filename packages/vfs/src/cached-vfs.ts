@@ -354,7 +354,12 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     if (!this.options.isReadOnly) this.references.reapAll();
     this.lazyAtimes.close();
     this.shares.close();
-    await Promise.all([this.pool.close(), this.fetcher.namePrefetch?.close(), this.fetcher.leasePrefetch?.close(), this.fetcher.inlinePrefetch?.close()]);
+    await Promise.all([
+      this.pool.close(),
+      this.fetcher.namePrefetch?.close(),
+      this.fetcher.leasePrefetch?.close(),
+      this.fetcher.inlinePrefetch?.close(),
+    ]);
     await Promise.all([this.quotas.close(), this.syncAll()]);
   }
 }

@@ -1,0 +1,66 @@
+/** What calls wait for when one mount takes over the files of another one. */
+import { describe, expect, test } from "vitest";
+
+import { makeTree, walkTree } from "./deep-trees.ts";
+import { freshTree, handOver } from "./kinds-of-work.ts";
+import { WaitBed } from "./wait-bed.ts";
+import type { Waits } from "./wait-bed.ts";
+
+function expectFewRecalls(steps: Record<string, Waits>): void {
+  for (const [step, { recalls, timers }] of Object.entries(steps)) {
+    expect.soft(recalls, `recalls of ${step}`).toBeLessThanOrEqual(0.05);
+    expect.soft(timers, `timers of ${step}`).toBeLessThanOrEqual(0.01);
+  }
+}
+
+describe.each([4, 16])("with %i mounts", (mountCount) => {
+  test("a new tree costs few recalls, also after all others have walked it", async () => {
+    const bed = await WaitBed.open({ mountCount });
+    expectFewRecalls(await freshTree(bed));
+    await bed.run(() => makeTree(bed.kernel(0), "first"));
+    const read = await walkTree(bed, bed.kernel(1), "first", "read");
+    for (const kernel of bed.kernels.slice(3)) await walkTree(bed, kernel, "first", "stat");
+    const removeRead = await walkTree(bed, bed.kernel(2), "first", "remove");
+    await bed.run(() => makeTree(bed.kernel(1), "second"));
+    expectFewRecalls({ read, removeRead, remove: await walkTree(bed, bed.kernel(0), "second", "remove") });
+  });
+});
+
+test("a file passes to another mount with one recall and no timer", async () => {
+  const { handOver: waits } = await handOver(await WaitBed.open({ mountCount: 2 }), 200);
+  expect.soft(waits.roundTrips).toBeLessThanOrEqual(3.2);
+  expect.soft(waits.recalls).toBeLessThanOrEqual(1.1);
+  expect.soft(waits.timers).toBeLessThanOrEqual(0.02);
+});
+
+test("mounts that answer each other through one file stop waiting for turns", async () => {
+  const bed = await WaitBed.open({ mountCount: 2 });
+  const { timers } = await bed.measure(async (counted) => {
+    for (let at = 0; at < 200; at++) {
+      const [writer, reader] = [bed.kernel(at), bed.kernel(at + 1)];
+      await counted(writer, () => writer.writeFile("ball", Buffer.from(`${at}`)));
+      expect(String(await counted(reader, () => reader.readFile("ball")))).toBe(`${at}`);
+    }
+  });
+  expect(timers).toBeLessThanOrEqual(0.05);
+});
+
+test("the walk of a new mount opens the shards of a tree side by side", async () => {
+  const bed = await WaitBed.open({ mountCount: 3, serverCount: 6, shardCount: 48 });
+  const maker = bed.kernel(0);
+  await bed.run(async () => {
+    await makeTree(maker, "top", 1);
+    await maker.syncAll();
+    await maker.mounted.session.close();
+  });
+  const { session } = bed.kernel(1).mounted;
+  Object.defineProperty(session, "sharesWork", { get: () => false, set: () => undefined });
+  const inTurn = await walkTree(bed, bed.kernel(1), "top", "stat");
+  await bed.run(() =>
+    bed
+      .kernel(1)
+      .syncAll()
+      .then(() => session.close()),
+  );
+  expect((await walkTree(bed, bed.kernel(2), "top", "stat")).commits).toBeLessThanOrEqual(inTurn.commits / 2);
+});
