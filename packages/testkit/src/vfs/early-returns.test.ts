@@ -32,7 +32,7 @@ test.each([
     await one.attributes(files[50] as InodeNumber);
     const released = vi.spyOn(one.remote, "releaseLease");
     const kernel = Promise.withResolvers<void>();
-    one.vfs.onInvalidate = (what, done) => ("ino" in what && what.ino === files[99] ? void kernel.promise.then(done) : done?.());
+    one.vfs.onInvalidate = (what, forgot) => ("ino" in what && what.ino === files[99] ? void kernel.promise.then(forgot) : forgot?.());
     await changeAll(other, files.slice(2, 3));
     expect(held(one, files[99])).toBe("read");
     kernel.resolve();

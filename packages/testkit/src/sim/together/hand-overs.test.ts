@@ -49,12 +49,12 @@ test("the walk of a new mount opens the shards of a tree side by side", async ()
   const bed = await WaitBed.open({ mountCount: 3, serverCount: 6, shardCount: 48 });
   const maker = bed.kernel(0);
   await bed.run(async () => {
-    await makeTree(maker, "top", 1);
+    await makeTree(maker, "top");
     await maker.syncAll();
     await maker.mounted.session.close();
   });
   const { session } = bed.kernel(1).mounted;
-  Object.defineProperty(session, "sharesWork", { get: () => false, set: () => undefined });
+  Object.defineProperty(session, "sharesWork", { get: () => false, set: () => {} });
   const inTurn = await walkTree(bed, bed.kernel(1), "top", "stat");
   await bed.run(() =>
     bed
