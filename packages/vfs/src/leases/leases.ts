@@ -383,8 +383,9 @@ export class Leases {
       const before = this.#held.get(lease.key)?.mode;
       const outcome = this.#held.grant(lease);
       if (outcome === "doubtful") this.#recalls.refuse(lease);
-      if (outcome !== "taken" || before === lease.mode || !this.#history.has(lease.key)) continue;
-      this.#regained(lease, before !== undefined);
+      if (outcome !== "taken" || before === lease.mode) continue;
+      this.#recalls.sweeps.regained(lease.key);
+      if (this.#history.has(lease.key)) this.#regained(lease, before !== undefined);
     }
     for (const { operation, key, mode, isPinned } of this.#waiting) {
       if (!this.#serves(operation, key, mode) || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;

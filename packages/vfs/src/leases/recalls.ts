@@ -72,7 +72,7 @@ const batchCount = 1_024;
 
 export class Recalls {
   readonly returns: EarlyReturns;
-  readonly #sweeps: TreeSweeps;
+  readonly sweeps: TreeSweeps;
   readonly #parts: GivingBack;
   readonly #state: RecallsState;
   readonly #splits: SlotSplits;
@@ -84,7 +84,7 @@ export class Recalls {
     this.#parts = parts;
     this.#state = state;
     this.returns = new EarlyReturns({ ...parts, held: state.held, giveBack: (keys, mode) => this.giveBack(keys, mode) });
-    this.#sweeps = new TreeSweeps({ ...parts, held: state.held });
+    this.sweeps = new TreeSweeps({ ...parts, held: state.held });
     this.#splits = new SlotSplits({
       ...parts,
       held: state.held,
@@ -141,7 +141,7 @@ export class Recalls {
   }
 
   #anticipate(key: LeaseKey, mode: KeptMode): void {
-    const ofTree = this.#sweeps.recalled(key, mode);
+    const ofTree = this.sweeps.recalled(key, mode);
     if (ofTree.length > 0) this.#parts.sendHeldBack?.();
     this.giveBack(ofTree, mode);
     if (!isSlotKey(key)) this.returns.recalled(key, mode);

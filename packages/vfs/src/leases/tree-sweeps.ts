@@ -17,8 +17,13 @@ export interface TreeSweepsParts {
   readonly cachedCountIn: (slot: number) => number;
 }
 
-/** A sweep begins with so many recalls in so many slots. One deep path or one rename has fewer. */
-const beginnings = { read: { slotCount: 8, inodeCount: 0 }, none: { slotCount: 3, inodeCount: 6 } } as const;
+/**
+ * A sweep begins with so many slots, in each of which so many inodes were recalled. A deep path has
+ * fewer slots, and a program that replaces a file here and there has fewer inodes.
+ */
+const beginnings = { read: { slotCount: 8, inodeCount: 0 }, none: { slotCount: 3, inodeCount: 3 } } as const;
+/** For so many slots that this mount has needed again, one recall does not count. */
+const regretsPerRecall = 4;
 /** Each step gives back four times as many slots as the one before. */
 const stepSlotsMin = 64;
 const stepSlotsMax = 1_024;
@@ -31,7 +36,8 @@ interface Sweep {
   readonly slots: Set<number>;
   /** `HeldLeases.useCount` at an early recall. What this mount has used since is not idle. */
   beginUse: number;
-  inodeCount: number;
+  /** By slot: the recalls of its inodes. */
+  readonly inodeCounts: Map<number, number>;
   lastMs: number;
   /** The next step comes when `slots` has so many. */
   dueCount: number;
@@ -41,6 +47,9 @@ interface Sweep {
 export class TreeSweeps {
   readonly #parts: TreeSweepsParts;
   readonly #sweeps: Map<KeptMode, Sweep> = new Map();
+  /** The slots that sweeps have named, until this mount needs them again. */
+  readonly #given: Map<number, KeptMode> = new Map();
+  readonly #regretCounts: Record<KeptMode, number> = { read: 0, none: 0 };
 
   constructor(parts: TreeSweepsParts) {
     this.#parts = parts;
@@ -48,21 +57,31 @@ export class TreeSweeps {
 
   /** Another mount wants this lease. Returns those that should go back with it. */
   recalled(key: LeaseKey, mode: KeptMode): LeaseKey[] {
-    const sweep = this.#sweepOf(mode);
+    this.#regretCounts[mode] = Math.max(0, this.#regretCounts[mode] - regretsPerRecall);
+    if (this.#regretCounts[mode] > 0) return [];
+    const [sweep, slot] = [this.#sweepOf(mode), slotOfKey(key)];
     const usedAt = this.#parts.held.get(key)?.usedAt ?? 0;
-    sweep.slots.add(slotOfKey(key));
-    if (!isSlotKey(key)) sweep.inodeCount++;
+    const inodeCount = (sweep.inodeCounts.get(slot) ?? 0) + Number(!isSlotKey(key));
+    sweep.inodeCounts.set(slot, inodeCount);
+    if (inodeCount >= beginnings[mode].inodeCount) sweep.slots.add(slot);
     if (usedAt > sweep.beginUse) {
       // The others have come to newer work of this mount.
       sweep.beginUse = this.#parts.held.useCount;
       sweep.dueCount = Math.min(sweep.dueCount, sweep.slots.size + beginnings[mode].slotCount);
     }
-    if (sweep.slots.size < sweep.dueCount || sweep.inodeCount < beginnings[mode].inodeCount) return [];
+    if (sweep.slots.size < sweep.dueCount) return [];
     const keys = this.#nearest(usedAt, sweep.beginUse, sweep.stepSlots, mode);
     // A search reads all leases, so one in vain is repeated ever more seldom.
-    sweep.dueCount = sweep.slots.size + (keys.some((other) => slotOfKey(other) !== slotOfKey(key)) ? slotsPerStep : sweep.slots.size);
+    sweep.dueCount = sweep.slots.size + (keys.some((other) => slotOfKey(other) !== slot) ? slotsPerStep : sweep.slots.size);
     sweep.stepSlots = Math.min(4 * sweep.stepSlots, stepSlotsMax);
+    for (const other of keys) this.#given.set(slotOfKey(other), mode);
     return keys;
+  }
+
+  /** This mount has got a lease. If a sweep has named its slot, that guess was wrong. */
+  regained(key: LeaseKey): void {
+    const mode = this.#given.get(slotOfKey(key));
+    if (mode !== undefined && this.#given.delete(slotOfKey(key))) this.#regretCounts[mode]++;
   }
 
   #sweepOf(mode: KeptMode): Sweep {
@@ -71,7 +90,7 @@ export class TreeSweeps {
     let sweep = this.#sweeps.get(mode);
     if (sweep === undefined || nowMs - sweep.lastMs > runPauseMs) {
       const dueCount = beginnings[mode].slotCount;
-      sweep = { slots: new Set(), beginUse: held.useCount, inodeCount: 0, lastMs: nowMs, dueCount, stepSlots: stepSlotsMin };
+      sweep = { slots: new Set(), beginUse: held.useCount, inodeCounts: new Map(), lastMs: nowMs, dueCount, stepSlots: stepSlotsMin };
       this.#sweeps.set(mode, sweep);
     }
     sweep.lastMs = nowMs;
