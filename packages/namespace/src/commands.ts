@@ -69,7 +69,12 @@ export interface MakeNode extends NameChange {
   readonly target: Uint8Array | null;
 }
 
-export interface Link extends NameChange {
+interface RoutedChange extends NameChange {
+  /** Its home shard, if that is not the one of `parent`. No log has this field. */
+  readonly via?: number;
+}
+
+export interface Link extends RoutedChange {
   readonly type: "link";
   /** The entry of the trash that ends with this. Then the inode may be a removed directory. */
   readonly restores?: Omit<TrashId, "ino">;
@@ -79,14 +84,14 @@ export interface Link extends NameChange {
 }
 
 /** Also rmdir: `directory` says which of the two was called. */
-export interface Unlink extends NameChange {
+export interface Unlink extends RoutedChange {
   readonly type: "unlink";
   readonly parent: InodeNumber;
   readonly name: Name;
   readonly directory: boolean;
 }
 
-export interface Rename extends NameChange {
+export interface Rename extends RoutedChange {
   readonly type: "rename";
   readonly parent: InodeNumber;
   readonly name: Name;
@@ -390,6 +395,8 @@ export interface Format {
 export interface Prepare {
   readonly type: "prepare";
   readonly crossing: Crossing;
+  /** Later transactions of its chain. Each builds on those before, and all are prepared or none. */
+  readonly chained?: readonly Crossing[];
 }
 
 /** The shard of the command decides: it carries out its part, and the client has its answer. */
@@ -398,6 +405,8 @@ export interface Decide {
   readonly crossing: Crossing;
   /** The shards that have prepared. */
   readonly participants: readonly number[];
+  /** It counts only if the transaction with the number before is decided. */
+  readonly isChained?: true;
 }
 
 /** A shard that has prepared carries out its part, or drops it. */
@@ -405,12 +414,16 @@ export interface Finish {
   readonly type: "finish";
   readonly id: TransactionId;
   readonly isCommitted: boolean;
+  /** It stands for so many numbers from `id` on. */
+  readonly count?: number;
 }
 
 /** All have finished: nobody will ask for the decision. */
 export interface Forget {
   readonly type: "forget";
   readonly id: TransactionId;
+  /** As in `finish`. */
+  readonly count?: number;
 }
 
 /** What a client may send. */

@@ -190,12 +190,22 @@ export { copyRecord, ownerOf } from "./transaction/record-copy.ts";
 export type { RecordCopy } from "./transaction/record-copy.ts";
 export { mayNameDirectory, mayNeedOthers } from "./transaction/needs-others.ts";
 export { mayJoinSeries, rulesOfSeries, seriesCountMaxOf, transactSeries } from "./transaction/series.ts";
-export { complete, homeShardOf, settle, transact } from "./transaction/transact.ts";
+export { namedRecords, planChain } from "./transaction/chain-plan.ts";
+export type { ChainPlan, PlannedTransaction } from "./transaction/chain-plan.ts";
+export { rulesWithChains } from "./rules-version.ts";
+export { complete, giveUp, homeShardOf, prepareChain, settle, transact, withoutVia } from "./transaction/transact.ts";
 export type { Answer, Ask, Course, Fate, Transacted, TransactParts } from "./transaction/transact.ts";
-export { isLocked, isSameTransaction, transactionText } from "./transaction/transactions.ts";
+export {
+  chainCountMax,
+  chainedTransactionsMax,
+  isLocked,
+  isRecordLocked,
+  isSameTransaction,
+  transactionText,
+} from "./transaction/transactions.ts";
 export type { Decision, TransactionId } from "./transaction/transactions.ts";
 export { isAtimeUpdate } from "./operations/attributes.ts";
-export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
+export { CopiedRecords, mixedSource, ScratchState } from "./transaction/scratch-state.ts";
 export { decodeSuperblock, decodeUsage, emptyUsage, encodeUsage } from "./format/system-format.ts";
 export type { TierChange } from "./tier/change-tier.ts";
 export { blobEntryKey, blobEntryRange, holdingsKey, holdingsOf, lacksCopy, parseBlobEntryKey } from "./tier/tier-lists.ts";

@@ -35,3 +35,4 @@ export { configurationFormatVersion, messageFormatVersion } from "raft-ts";
 export { ProposalBarrier } from "./proposal-barrier.ts";
 export { decodeWrites } from "./state-batch-format.ts";
 export type { StateBatch } from "./state-batch-format.ts";
+export { Chains } from "./chains.ts";

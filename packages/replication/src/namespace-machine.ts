@@ -104,6 +104,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   cleared: Promise<void> = Promise.resolve();
   /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
   transactionCount = 0;
+  /** Locked inodes for which somebody waits. */
+  readonly awaited: Set<number> = new Set();
   watcher: StateWatcher | null = null;
   readonly terms: RecentTerms;
   readonly deferred: DeferredCommands;

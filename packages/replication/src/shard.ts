@@ -125,7 +125,14 @@ export class Shard {
    * to change them: wait for the promise, and ask again.
    */
   whenUnlocked(ino: InodeNumber): Promise<void> | null {
-    return isLocked(this.state.transactions(), ino) ? this.#parts.machine.whenReleased() : null;
+    const [book, { machine }] = [this.state.transactions(), this.#parts];
+    if (isLocked(book, ino)) {
+      machine.awaited.add(ino);
+      return machine.whenReleased();
+    }
+    if (book.prepared.length > 0) machine.awaited.delete(ino);
+    else if (machine.awaited.size > 0) machine.awaited.clear();
+    return null;
   }
 
   /** False from the end of the leadership on, also if this node leads the shard again. */

@@ -13,6 +13,7 @@ import type { ClientId, Clock, Logger, Random } from "@cfs/core";
 import {
   complete,
   copyRecord,
+  isRecordLocked,
   isSameTransaction,
   ownerOf,
   rulesOfSeries,
@@ -37,6 +38,7 @@ import type {
   TransactionId,
   TransactParts,
 } from "@cfs/namespace";
+import { Chains } from "./chains.ts";
 import { HeldCommands } from "./held-commands.ts";
 import type { Committed, Proposal, Shard } from "./shard.ts";
 
@@ -46,6 +48,8 @@ const { AGAIN: againErrno, TIMED_OUT: timedOutErrno } = errnoByCode;
 export interface ShardAccess {
   /** The record as it is now; waits while a transaction has it locked. */
   read(wanted: Missing): Promise<RecordCopy>;
+  /** For a plan: the counts of a shared directory may lag. It needs `rulesWithChains`. */
+  readAll(wanted: readonly Missing[]): Promise<readonly RecordCopy[]>;
   /** Rejects with AGAIN when it was not taken; after any other error it may still take effect. */
   run(command: Command): Promise<Outcome>;
   /** What became of a transaction that this shard decides. AGAIN: another node leads it. */
@@ -82,6 +86,7 @@ export const transactionsDefaults: TransactionsOptions = { pauseMs: 2, pauseMaxM
 
 /** One for each time that the node begins to serve the shard. */
 export class Transactions implements ShardAccess {
+  readonly chains: Chains;
   readonly #parts: TransactionsParts;
   readonly #options: TransactionsOptions;
   readonly #shard: Shard;
@@ -102,6 +107,15 @@ export class Transactions implements ShardAccess {
     this.#options = options;
     this.#shard = parts.shard;
     this.#inWork = parts.beside === undefined ? new Set() : parts.beside.#inWork;
+    this.chains = new Chains({
+      ...parts,
+      inWork: this.#inWork,
+      place: () => this.#place,
+      readAll: async (shard, wanted) => this.#accessTo(shard).readAll(wanted),
+      follow: (course) => this.#follow(course),
+      inBackground: (work) => this.#inBackground(work),
+      settleLater: () => this.#settleLater(),
+    });
     this.#settleLater();
   }
 
@@ -120,10 +134,10 @@ export class Transactions implements ShardAccess {
     const { clientId } = proposal;
     if (clientId === null) return this.#carryOut(proposal);
     const held = this.#held.get(clientId);
-    if (held !== undefined) return held.add(proposal);
+    if (held !== undefined) return this.#heldOf(clientId).add(proposal);
     const lostCount = this.#lostCount;
     try {
-      const committed = await this.#shard.propose(proposal);
+      const committed = await (this.chains.of(clientId)?.decide(proposal) ?? this.#shard.propose(proposal));
       const { errno, postponed } = committed.outcome;
       // Behind a lost command it would wait forever, so the client must send it again.
       const isBehindOthers = errno === againErrno && this.#held.has(clientId) && lostCount === this.#lostCount;
@@ -162,6 +176,8 @@ export class Transactions implements ShardAccess {
   }
 
   #heldOf(clientId: ClientId): HeldCommands {
+    // Who waits must hold no locks. The rest of the chain is carried out one by one.
+    this.chains.of(clientId)?.end();
     let held = this.#held.get(clientId);
     if (held === undefined) {
       held = new HeldCommands({
@@ -251,6 +267,13 @@ export class Transactions implements ShardAccess {
       this.#mustBeOpen();
     }
     return copyRecord(this.#shard.state, wanted);
+  }
+
+  readAll(wanted: readonly Missing[]): Promise<readonly RecordCopy[]> {
+    const { state, machine } = this.#shard;
+    // Chains that overlap would keep a shared directory from those who need all of it.
+    const mustWait = (one: Missing): boolean => machine.awaited.has(ownerOf(one)) || isRecordLocked(state.transactions(), one);
+    return Promise.all(wanted.map(async (one) => (mustWait(one) ? this.read(one) : copyRecord(state, one))));
   }
 
   async run(command: Command): Promise<Outcome> {
@@ -383,6 +406,7 @@ export class Transactions implements ShardAccess {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#cancelSettle?.();
+    this.chains.close();
     for (const end of this.#pauses) end();
     this.#shard.machine.wake();
     await Promise.all(this.#background);

@@ -80,3 +80,4 @@ export {
 export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";
 export type { ContentCache, StoredFile } from "./content-cache.ts";
 export type { FetchedName, NameWish } from "./remote.ts";
+export type { Crossed } from "./remote.ts";

@@ -162,6 +162,9 @@ export interface OpenWrite {
   append(data: Uint8Array, time: Moment): void;
 }
 
+/** False: a command needs one shard. A list: it depends on these only. True: it may on any. */
+export type Crossed = boolean | readonly number[];
+
 export interface Remote extends Partial<QuotaRemote> {
   readonly backlog?: Backlog | null;
   /** For so long the leases still count. */
@@ -174,13 +177,15 @@ export interface Remote extends Partial<QuotaRemote> {
   readonly placesRootFiles?: boolean;
   /** All servers know the leases and messages for mounts that work together. */
   readonly sharesWork?: boolean;
+  /** The servers prepare transactions ahead, and take commands with `via`. */
+  readonly hasChains?: boolean;
   /** The shards that nobody serves now. Requests for their inodes and slots wait. */
   readonly dark?: { readonly isEmpty: boolean; has(place: number): boolean };
   /** The directory of a tenant. The server shows it nothing above that. */
   readonly top?: { readonly root: InodeNumber } | undefined;
   /**
    * Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes. The
-   * views are given, and `release` hands them back. `isCrossing` false: it needs only one shard.
+   * views are given, and `release` hands them back.
    * `buffer` begins with the payload of a write and is longer, so the write may become `openWrite`.
    */
   submit(
@@ -188,7 +193,7 @@ export interface Remote extends Partial<QuotaRemote> {
     command: ClientCommand,
     payload: readonly Uint8Array[],
     release: (() => void) | null,
-    isCrossing?: boolean,
+    crossing?: Crossed,
     buffer?: Uint8Array,
     basis?: Basis,
   ): void;

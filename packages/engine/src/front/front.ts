@@ -209,6 +209,7 @@ function logOfTenure({ shard, transactions }: Tenure, since: number, shardCount:
       return shard.state;
     },
     propose: (proposal) => (shardCount === 1 ? shard : transactions).propose(proposal),
+    chains: transactions.chains,
     proposeCrossing: (proposals) => transactions.proposeCrossing(proposals),
     run: (command) => shard.run(command),
     commit: (command, refusal) => shard.commit(command, refusal),

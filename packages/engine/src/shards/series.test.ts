@@ -29,9 +29,21 @@ async function entriesOf(
   return propose.mock.calls.filter(([{ clientId }]) => clientId === client.clientId).map(([{ command }]) => command.type);
 }
 
-test("many links into another shard need few transactions", async () => {
+test("many links into another shard need few entries", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
   const file = await bed.create(1);
+  const entryCount = (): number => bed.tenure(0).shard.appliedIndex + bed.tenure(1).shard.appliedIndex;
+  const before = entryCount();
+  await entriesOf(bed, () => Array.from({ length: 200 }, (_, at) => link(file, `link${at}`)));
+  expect(entryCount() - before).toBeLessThan(30);
+  expect([await bed.check(), bed.rejections]).toEqual([[], []]);
+  expect(bed.engine.shards.at(1).state.inode(file)?.nlink).toBe(201);
+});
+
+test("before the rules have chains, they need few transactions", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  const file = await bed.create(1);
+  Object.assign(bed.engine.shards.first.state.superblock() ?? {}, { rulesVersion: 10 });
   const entries = await entriesOf(bed, () => Array.from({ length: 200 }, (_, at) => link(file, `link${at}`)));
   expect(entries.length).toBeLessThan(20);
   expect([await bed.check(), bed.rejections]).toEqual([[], []]);

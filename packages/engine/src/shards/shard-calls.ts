@@ -9,6 +9,7 @@ import type { SendCall, Team } from "./team.ts";
 
 export interface TransactionCalls {
   read(shard: number, wanted: Missing): Promise<RecordCopy>;
+  readAll(shard: number, wanted: readonly Missing[]): Promise<readonly RecordCopy[]>;
   run(shard: number, command: Uint8Array): Promise<Outcome>;
   fateOf(id: TransactionId): Promise<Fate>;
   confirm(shard: number): Promise<void>;
@@ -17,6 +18,7 @@ export interface TransactionCalls {
 function callsTo(own: (shard: number) => ShardAccess): TransactionCalls {
   return {
     read: (shard, wanted) => own(shard).read(wanted),
+    readAll: (shard, wanted) => own(shard).readAll(wanted),
     run: (shard, command) => own(shard).run(decodeCommand(command)),
     fateOf: (id) => own(id.shard).fateOf(id),
     confirm: (shard) => own(shard).confirm(),
@@ -26,6 +28,7 @@ function callsTo(own: (shard: number) => ShardAccess): TransactionCalls {
 function accessBy(shard: number, call: (name: keyof TransactionCalls, ...args: readonly unknown[]) => Promise<unknown>): ShardAccess {
   return {
     read: (wanted) => call("read", shard, wanted) as Promise<RecordCopy>,
+    readAll: (wanted) => call("readAll", shard, wanted) as Promise<readonly RecordCopy[]>,
     run: (command) => call("run", shard, encodeCommand(command)) as Promise<Outcome>,
     fateOf: (id) => call("fateOf", id) as Promise<Fate>,
     confirm: () => call("confirm", shard) as Promise<void>,
@@ -82,6 +85,7 @@ export class ShardCalls {
     };
     return {
       read: (wanted) => insist(() => now().read(wanted)),
+      readAll: (wanted) => insist(() => now().readAll(wanted)),
       run: async (command) => now().run(command),
       fateOf: async (id) => now().fateOf(id),
       confirm: () => insist(() => now().confirm()),

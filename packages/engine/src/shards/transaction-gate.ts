@@ -34,6 +34,7 @@ export class TransactionGate {
   through(shard: ShardAccess): ShardAccess {
     return {
       read: (wanted) => shard.read(wanted),
+      readAll: (wanted) => shard.readAll(wanted),
       run: async (command) => {
         while (this.#opened !== null && command.type === "prepare") await this.#opened.promise;
         this.#underWay++;

@@ -98,6 +98,8 @@ const formatOfOneShard = 41;
 const formatWithAuto = 54;
 /** As `raiseRules`, with a salt. */
 const raiseRulesWithSalt = 96;
+/** As the steps of a transaction, with the field of a chain at the end. */
+const chainNumbers = { prepare: 130, decide: 131, finish: 132, forget: 133 } as const;
 
 function writeWriteSegment(writer: ByteWriter, command: WriteSegment): void {
   writeNewSegment(writer, command.segment);
@@ -154,20 +156,23 @@ type TransactionStep = ServerCommand & { readonly type: "prepare" | "decide" | "
 function writeTransactionStep(writer: ByteWriter, command: TransactionStep): void {
   switch (command.type) {
     case "prepare":
-      return writeCrossing(writer, command.crossing);
+      writeCrossing(writer, command.crossing);
+      return command.chained === undefined ? undefined : void writer.list(command.chained, writeCrossing);
     case "decide":
       writeCrossing(writer, command.crossing);
       return void writer.varints(command.participants);
     case "finish":
-      writeTransactionId(writer, command.id);
-      writer.u8(command.isCommitted ? 1 : 0);
-      return undefined;
     case "forget":
-      return writeTransactionId(writer, command.id);
+      writeTransactionId(writer, command.id);
+      if (command.type === "finish") writer.u8(command.isCommitted ? 1 : 0);
+      if (command.count !== undefined) writer.varint(command.count);
   }
 }
 
 function typeNumberOf(command: ServerCommand): number {
+  if (command.type === "prepare" && command.chained !== undefined) return chainNumbers.prepare;
+  if (command.type === "decide" && command.isChained === true) return chainNumbers.decide;
+  if ((command.type === "finish" || command.type === "forget") && command.count !== undefined) return chainNumbers[command.type];
   if (command.type === "raiseRules" && command.salt !== undefined) return raiseRulesWithSalt;
   return command.type === "format" && command.isAuto ? formatWithAuto : typeNumbers[command.type];
 }
@@ -311,6 +316,14 @@ function readTransactionStep(reader: ByteReader, type: number): TransactionStep 
       return { type: "finish", id: readTransactionId(reader), isCommitted: readFlag(reader) };
     case typeNumbers.forget:
       return { type: "forget", id: readTransactionId(reader) };
+    case chainNumbers.prepare:
+      return { type: "prepare", crossing: readCrossing(reader), chained: readList(reader, reader.varint(), readCrossing) };
+    case chainNumbers.decide:
+      return { type: "decide", crossing: readCrossing(reader), participants: reader.varints(), isChained: true };
+    case chainNumbers.finish:
+      return { type: "finish", id: readTransactionId(reader), isCommitted: readFlag(reader), count: reader.varint() };
+    case chainNumbers.forget:
+      return { type: "forget", id: readTransactionId(reader), count: reader.varint() };
     default:
       return corrupt(`a command has the unknown type ${type}`);
   }

@@ -36,6 +36,8 @@ const copyRangeOfCut = 12;
 const linkFromTrash = 13;
 /** Stands before a change of names that `isConcurrent`. */
 const concurrentPrefix = 20;
+/** A shard, and then a link, an unlink or a rename with that `via`. */
+const commandVia = 15;
 const firstServerType = 32;
 const actions = ["reserve", "punch", "zero"] as const;
 const shared = new ByteWriter(16_384);
@@ -200,6 +202,7 @@ function readCopyRange(reader: ByteReader): CopyRange {
 /** Appends a command to a writer of the caller's. */
 export function writeCommand(writer: ByteWriter, command: Command): void {
   if ("isConcurrent" in command) writer.u8(concurrentPrefix);
+  if ("via" in command && command.via !== undefined) writer.u8(commandVia).u16(command.via);
   switch (command.type) {
     case "makeNode":
       return writeMakeNode(writer.u8(typeNumbers.makeNode), command);
@@ -236,6 +239,13 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
   }
 }
 
+function readVia(reader: ByteReader): Link | Unlink | Rename {
+  const [via, type] = [reader.u16(), reader.u8()];
+  if (type === typeNumbers.link) return { ...readLink(reader), via };
+  if (type === typeNumbers.unlink) return { ...readUnlink(reader), via };
+  return type === typeNumbers.rename ? { ...readRename(reader), via } : corrupt(`a command of type ${type} names a home shard`);
+}
+
 /** Reads one command where the reader stands. */
 export function readCommand(reader: ByteReader): Command {
   const type = reader.u8();
@@ -251,6 +261,8 @@ function readOfType(reader: ByteReader, type: number): Command {
       return readMakeNode(reader);
     case typeNumbers.link:
       return readLink(reader);
+    case commandVia:
+      return readVia(reader);
     case linkFromTrash:
       return { restores: { parent: readInodeNumber(reader), timeUs: reader.varint(), name: readName(reader) }, ...readLink(reader) };
     case typeNumbers.unlink:

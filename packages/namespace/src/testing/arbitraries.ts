@@ -458,5 +458,9 @@ export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant("decide" as const), crossing: crossings, participants: fc.array(safe, { maxLength: 4 }) }),
   fc.record({ type: fc.constant("finish" as const), id: transactionIds, isCommitted: flag }),
   fc.record({ type: fc.constant("forget" as const), id: transactionIds }),
+  fc.record({ type: fc.constant("prepare" as const), crossing: crossings, chained: fc.array(crossings, { maxLength: 2 }) }),
+  crossings.map((crossing) => ({ type: "decide", crossing, participants: [1], isChained: true }) as const),
+  fc.record({ type: fc.constant("finish" as const), id: transactionIds, isCommitted: flag, count: safe }),
+  fc.record({ type: fc.constant("forget" as const), id: transactionIds, count: safe }),
   fc.record({ type: fc.constant("mend" as const), items: fc.array(mendItems, { maxLength: 5 }) }),
 ) as Arbitrary<Command>;

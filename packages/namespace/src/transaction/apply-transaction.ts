@@ -15,43 +15,70 @@ import { isFreshInode } from "../operations/make-node.ts";
 import { done, fail, postponed } from "../outcome.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
 import { NotCached } from "../state/state.ts";
+import { Forecast } from "./forecast.ts";
 import { JoinedState } from "./joined-state.ts";
 import { copyRecord, isStillTrue, ownerOf } from "./record-copy.ts";
-import type { RecordCopy } from "./record-copy.ts";
-import { CopiedRecords, mixedSource, ScratchState } from "./scratch-state.ts";
-import { isHindered, isSameTransaction, openTransactionsMax, transactionText } from "./transactions.ts";
-import type { Crossing, Lock } from "./transactions.ts";
+import type { RecordCopy, RecordId } from "./record-copy.ts";
+import { CopiedRecords, ScratchState } from "./scratch-state.ts";
+import type { RecordSource } from "./scratch-state.ts";
+import {
+  chainedTransactionsMax,
+  isAmong,
+  isHindered,
+  isSameTransaction,
+  narrowLocks,
+  openTransactionsMax,
+  transactionText,
+} from "./transactions.ts";
+import type { Crossing, Lock, Prepared } from "./transactions.ts";
 
 /** `applyCommand`: given, because it calls this. */
 export type RunCommand = (state: State, command: Command, context: ApplyContext) => Outcome;
 
 /** What a command would do here. */
 interface Trial {
+  readonly commands: readonly Command[];
+  readonly scratch: ScratchState;
   readonly locks: readonly Lock[];
-  /** Own records that it changes, as it leaves them. */
-  readonly changes: readonly RecordCopy[];
 }
 
-export function prepare(state: State, { crossing }: Prepare, run: RunCommand): Outcome {
+export function prepare(state: State, { crossing, chained = [] }: Prepare, run: RunCommand): Outcome {
   const { content } = state;
   if (content === null) return fail("INVALID");
-  const isOwn = isOwnInode(content);
-  const trial = tryOut(state, content, crossing, run);
-  if ("errno" in trial) return trial;
-  const book = content.transactions();
+  const [isOwn, book] = [isOwnInode(content), content.transactions()];
+  if (chained.length > 0 && book.prepared.length + chained.length >= chainedTransactionsMax) return postponed.locked;
+  const forecast = new Forecast((wanted) => copyRecord(state, wanted));
+  const made = new Set<number>();
+  const prepared: Prepared[] = [];
+  let changes: readonly RecordCopy[] = [];
+  for (const one of [crossing, ...chained]) {
+    const trial = forecast.isCertain ? tryOut(state, content, one, run, forecast.source) : postponed.changed;
+    if ("errno" in trial) return trial;
+    prepared.push({ ...one, reads: one.reads.filter((copy) => !isOwn(ownerOf(copy))), locks: trial.locks });
+    if (chained.length === 0) changes = ownChanges(trial, content);
+    for (const command of chained.length === 0 ? [] : trial.commands) {
+      // The state judges each new number before any of them is used.
+      const ino = newNumberOf(command);
+      if (ino !== 0 && made.has(ino)) return fail("INVALID");
+      made.add(ino);
+      forecast.follow(command, trial.scratch);
+    }
+  }
   content.setTransactions(book);
-  const { id, clientId, commands, reads } = crossing;
-  book.prepared.push({ id, clientId, commands, reads: reads.filter((copy) => !isOwn(ownerOf(copy))), locks: trial.locks });
-  content.feed.add({ kind: "prepared", id });
-  return { errno: 0, changes: trial.changes };
+  book.prepared.push(...prepared);
+  for (const { id } of prepared) content.feed.add({ kind: "prepared", id });
+  return { errno: 0, changes };
 }
 
-export function decide(state: State, { crossing, participants }: Decide, context: ApplyContext, run: RunCommand): Outcome {
+export function decide(state: State, { crossing, participants, isChained }: Decide, context: ApplyContext, run: RunCommand): Outcome {
   const { content } = state;
   if (content === null) return fail("INVALID");
   // Others may have been told that it was given up: they ask when the term is over.
   if (context.term !== crossing.id.term) return postponed.changed;
-  const trial = tryOut(state, content, crossing, run);
+  const before = { ...crossing.id, number: crossing.id.number - 1 };
+  if (isChained === true && content.transactions().decisions.findLastIndex(({ id }) => isSameTransaction(id, before)) < 0)
+    return postponed.changed;
+  const trial = tryOut(state, content, crossing, run, (wanted) => copyRecord(state, wanted));
   if ("errno" in trial) return trial;
   content.feed.add({ kind: "deciding", id: crossing.id, participants });
   const outcome = carryOut(state, content, crossing, crossing.clientId, run);
@@ -61,52 +88,74 @@ export function decide(state: State, { crossing, participants }: Decide, context
   const book = content.transactions();
   content.setTransactions(book);
   book.decisions.push({ id: crossing.id, participants });
-  return { errno: 0, changes: trial.changes.map((copy) => copyRecord(state, copy)) };
+  return { errno: 0, changes: ownChanges(trial, content).map((copy) => copyRecord(state, copy)) };
 }
 
 /** Done, too, when it was finished before: whoever finds a transaction left over may finish it. */
-export function finish(state: State, { id, isCommitted }: Finish, run: RunCommand): Outcome {
+export function finish(state: State, { id, isCommitted, count = 1 }: Finish, run: RunCommand): Outcome {
   const { content } = state;
   if (content === null) return fail("INVALID");
   const book = content.transactions();
-  const prepared = book.prepared.find((other) => isSameTransaction(other.id, id));
-  if (prepared === undefined) return done;
+  const ending: Prepared[] = [];
+  for (const one of book.prepared.toReversed()) {
+    // Only a chain shares locks. Its earlier transactions are decided too, and have to come first.
+    const isNeeded = (): boolean => isAmong(one.id, { ...id, number: 0 }, id.number) && isHindered({ prepared: ending }, one.locks);
+    if (isAmong(one.id, id, count) || (isCommitted && isNeeded())) ending.push(one);
+  }
+  if (ending.length === 0) return done;
   content.setTransactions(book);
-  book.prepared = book.prepared.filter((other) => other !== prepared);
-  if (!isCommitted) return done;
+  book.prepared = book.prepared.filter((other) => !ending.includes(other));
+  if (isCommitted) for (const prepared of ending.reverse()) finishOne(state, content, prepared, run);
+  return done;
+}
+
+function finishOne(state: State, content: ContentState, prepared: Prepared, run: RunCommand): void {
   // Without a session nobody has files open here: what loses its last name goes at once.
-  const { clientId } = prepared;
+  const { id, clientId } = prepared;
   const user = clientId !== null && content.session(clientId) !== null ? clientId : null;
   content.feed.add({ kind: "finished", id });
   const { errno } = carryOut(state, content, prepared, user, run);
   if (errno !== 0) content.noteDamage(`transaction ${transactionText(id)} was decided, but its part here failed with errno ${errno}`);
-  return done;
 }
 
-export function forget({ content }: State, { id }: Forget): Outcome {
+export function forget({ content }: State, { id, count = 1 }: Forget): Outcome {
   if (content === null) return fail("INVALID");
   const book = content.transactions();
   content.setTransactions(book);
-  book.decisions = book.decisions.filter((other) => !isSameTransaction(other.id, id));
+  book.decisions = book.decisions.filter((other) => !isAmong(other.id, id, count));
   return done;
 }
 
-/** Changes nothing. The outcome when this shard cannot take part. */
-function tryOut(state: State, content: ContentState, crossing: Crossing, run: RunCommand): Trial | Outcome {
+/** Changes nothing. The outcome when this shard cannot take part. `own` has its records. */
+function tryOut(state: State, content: ContentState, crossing: Crossing, run: RunCommand, own: RecordSource): Trial | Outcome {
   const isOwn = isOwnInode(content);
   const book = content.transactions();
   if (Math.max(book.prepared.length, book.decisions.length) >= openTransactionsMax) return postponed.locked;
-  const own = crossing.reads.filter((copy) => isOwn(ownerOf(copy)));
-  if (!own.every((copy) => isStillTrue(copy, copyRecord(state, copy)))) return postponed.changed;
+  if (!crossing.reads.every((copy) => !isOwn(ownerOf(copy)) || isStillTrue(copy, own(idOf(copy))))) return postponed.changed;
   const commands = decodeCommands(crossing.commands);
-  const scratch = new ScratchState(mixedSource(state, isOwn, new CopiedRecords(crossing.reads)));
+  const others = new CopiedRecords(crossing.reads.filter((copy) => !isOwn(ownerOf(copy))));
+  const scratch = new ScratchState((wanted) => (isOwn(ownerOf(wanted)) ? own(wanted) : others.source(wanted)));
   const { clientId } = crossing;
   if (!succeeds(scratch, commands, clientId, run)) return postponed.changed;
-  const locks = scratch.locks(isOwn);
+  const locks = narrowLocks(commands.length === 1 ? commands[0] : undefined, scratch.locks(isOwn));
   if (isHindered(book, locks)) return postponed.locked;
   // A state without content cannot tell.
   if (!commands.every((command) => isNewNumberFree(state, isOwn, command, clientId))) return fail("INVALID");
-  return { locks, changes: scratch.changes.filter((copy) => isOwn(ownerOf(copy))) };
+  return { commands, scratch, locks };
+}
+
+function idOf(copy: RecordCopy): RecordId {
+  return copy.kind === "inode" ? { kind: "inode", ino: copy.ino, withInline: false } : copy;
+}
+
+/** As the command leaves them. */
+function ownChanges({ scratch }: Trial, content: ContentState): RecordCopy[] {
+  const isOwn = isOwnInode(content);
+  return scratch.changes.filter((copy) => isOwn(ownerOf(copy)));
+}
+
+function newNumberOf(command: Command): InodeNumber | 0 {
+  return command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
 }
 
 function succeeds(scratch: ScratchState, commands: readonly Command[], clientId: ApplyContext["clientId"], run: RunCommand): boolean {
@@ -124,7 +173,7 @@ function isNewNumberFree(
   command: Command,
   clientId: ApplyContext["clientId"],
 ): boolean {
-  const ino = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
+  const ino = newNumberOf(command);
   return ino === 0 || !isOwn(ino) || isFreshInode(state, ino, { clientId, payloadIndex: null });
 }
 

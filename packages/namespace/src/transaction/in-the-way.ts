@@ -8,7 +8,7 @@ import { applyCommand } from "../apply.ts";
 import type { Command } from "../commands.ts";
 import type { ApplyContext, State } from "../state/state.ts";
 import { CopiedRecords, mixedSource, ScratchState } from "./scratch-state.ts";
-import { isHindered } from "./transactions.ts";
+import { isHindered, narrowLocks } from "./transactions.ts";
 import type { Lock, TransactionBook } from "./transactions.ts";
 
 export function isInTheWay(state: State, command: Command, context: ApplyContext): boolean {
@@ -20,9 +20,8 @@ export function isInTheWay(state: State, command: Command, context: ApplyContext
 function isHinderedHere(state: State, book: TransactionBook, command: Command, context: ApplyContext): boolean {
   switch (command.type) {
     case "makeNode":
-      return isHindered(book, [use(command.parent), use(command.ino)]);
     case "link":
-      return isHindered(book, [use(command.parent), use(command.ino)]);
+      return isHindered(book, narrowLocks(command, [use(command.parent), use(command.ino)]));
     case "setAttributes":
     case "setFlags":
     case "setXattr":
@@ -38,10 +37,8 @@ function isHinderedHere(state: State, book: TransactionBook, command: Command, c
       // What they need follows from names, and from the directories above.
       const scratch = new ScratchState(mixedSource(state, () => true, new CopiedRecords()));
       applyCommand(scratch, command, context);
-      return isHindered(
-        book,
-        scratch.locks(() => true),
-      );
+      const locks = scratch.locks(() => true);
+      return isHindered(book, narrowLocks(command, locks));
     }
     default:
       return false;

@@ -16,6 +16,7 @@ import { isLocked } from "./transactions.ts";
  */
 export function mayNeedOthers(state: State, command: ClientCommand, shardCount: number, isDirectoryOnItsWay: boolean): boolean {
   if (shardCount === 1) return false;
+  if ("via" in command) return true;
   const areTogether = (one: InodeNumber, other: InodeNumber): boolean => shardOf(one, shardCount) === shardOf(other, shardCount);
   const leadsAway = (parent: InodeNumber, name: Name): boolean => {
     // A transaction that has been answered may still have to put the name here.
@@ -49,6 +50,6 @@ export function mayNameDirectory(state: State, command: ClientCommand, shardCoun
   if (command.type !== "rename") return command.type === "makeNode" && command.kind === "directory";
   const { parent, name, newParent, newName } = command;
   // The state has no names of other shards.
-  if (isDirectoryOnItsWay || shardOf(parent, shardCount) !== shardOf(newParent, shardCount)) return true;
+  if (isDirectoryOnItsWay || "via" in command || shardOf(parent, shardCount) !== shardOf(newParent, shardCount)) return true;
   return state.dirent(parent, name)?.kind === "directory" || state.dirent(newParent, newName)?.kind === "directory";
 }

@@ -12,7 +12,7 @@
 import { errnoByCode } from "@cfs/core";
 import type { Entry, SentCommand } from "../apply-entry.ts";
 import { applyCommand } from "../apply.ts";
-import type { ClientCommand, Command } from "../commands.ts";
+import type { ClientCommand, Command, Decide, Forget } from "../commands.ts";
 import { encodeCommands } from "../format/command-format.ts";
 import { shardOf } from "../names/placement.ts";
 import { NotCached } from "../state/state.ts";
@@ -20,7 +20,7 @@ import type { Missing, Outcome } from "../state/state.ts";
 import { isStillTrue, ownerOf } from "./record-copy.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import { CopiedRecords, ScratchState } from "./scratch-state.ts";
-import type { Decision, TransactionId } from "./transactions.ts";
+import type { Crossing, Decision, TransactionId } from "./transactions.ts";
 
 /** What became of a transaction. `open`: its home shard still works on it, or cannot say. */
 export type Fate = "committed" | "aborted" | "open";
@@ -63,11 +63,19 @@ export interface TransactParts {
 
 /**
  * Which shard carries out a command and decides about it: that of the directory, or else the inode,
- * that it names first.
+ * that it names first. A mount may choose another one.
  */
 export function homeShardOf(command: ClientCommand, shardCount: number): number {
+  if ("via" in command && command.via !== undefined) return command.via % shardCount;
   const ino = "parent" in command ? command.parent : "source" in command && command.type === "copyRange" ? command.source : command.ino;
   return shardOf(ino, shardCount);
+}
+
+/** The command as a log has it. */
+export function withoutVia<Kind extends Command>(command: Kind): Kind {
+  if (!("via" in command)) return command;
+  const { via: _via, ...plain } = command;
+  return plain as unknown as Kind;
 }
 
 /** Commands on names; `mend` for names of lost inodes. */
@@ -118,13 +126,17 @@ export function* evaluate(
     try {
       let errno = 0;
       for (const command of commands) errno ||= applyCommand(scratch, command, { clientId, payloadIndex: null }).errno;
-      const touched = scratch.locks(() => true).map(({ ino }) => shardOf(ino, shardCount));
-      return { errno, scratch, participants: [...new Set(touched)].filter((other) => other !== shard).toSorted((a, b) => a - b) };
+      return { errno, scratch, participants: participantsOf(scratch, shard, shardCount) };
     } catch (reason) {
       if (!(reason instanceof NotCached)) throw reason;
       for (const copy of yield* readAll([reason.missing], shardCount)) copies.add(copy);
     }
   }
+}
+
+export function participantsOf(scratch: ScratchState, home: number, shardCount: number): number[] {
+  const touched = scratch.locks(() => true).map(({ ino }) => shardOf(ino, shardCount));
+  return [...new Set(touched)].filter((other) => other !== home).toSorted((a, b) => a - b);
 }
 
 /**
@@ -181,26 +193,43 @@ export function* cross(
   return { outcome: decided, changes: [], decision: null };
 }
 
+/** Prepares with one entry in each other shard. Returns how many of the first may be decided. */
+export function* prepareChain(decides: readonly Decide[]): Course<number> {
+  const parts = decides.flatMap(({ crossing, participants }) => participants.map((shard) => ({ shard, crossing })));
+  const byShard = [...Map.groupBy(parts, ({ shard }) => shard)];
+  const votes = (yield byShard.map(([shard, own]) => {
+    const [crossing, ...chained] = own.map((part) => part.crossing) as [Crossing, ...Crossing[]];
+    return askToPropose(shard, serverEntry({ type: "prepare", crossing, chained }));
+  })) as readonly Outcome[];
+  const against = new Set(byShard.flatMap(([shard], at) => (votes[at]?.errno === 0 ? [] : shard)));
+  return against.size === 0 ? decides.length : decides.findIndex(({ participants }) => participants.some((shard) => against.has(shard)));
+}
+
+/** One transaction keeps the form that all releases know. */
+function rangeOf(id: TransactionId, count: number): Pick<Forget, "id" | "count"> {
+  return count === 1 ? { id } : { id, count };
+}
+
 function isTemporary({ errno, postponed }: Outcome): boolean {
   return postponed !== undefined || errno === errnoByCode.AGAIN || errno === errnoByCode.TIMED_OUT;
 }
 
 /** Who does not hear of it asks later. */
-function* giveUp(id: TransactionId, participants: readonly number[]): Course<void> {
-  yield participants.map((other) => askToPropose(other, serverEntry({ type: "finish", id, isCommitted: false })));
+export function* giveUp(id: TransactionId, participants: readonly number[], count = 1): Course<void> {
+  yield participants.map((other) => askToPropose(other, serverEntry({ type: "finish", ...rangeOf(id, count), isCommitted: false })));
 }
 
-/** Finishes a decided transaction in the other shards; `shard` has decided it. */
-export function* complete(shard: number, { id, participants }: Decision): Course<void> {
+/** Finishes `count` transactions from `id` on in the other shards; `shard` has decided them. */
+export function* complete(shard: number, { id, participants }: Decision, count = 1): Course<void> {
   for (let left = participants; ;) {
     const answers = (yield left.map((other) =>
-      askToPropose(other, serverEntry({ type: "finish", id, isCommitted: true })),
+      askToPropose(other, serverEntry({ type: "finish", ...rangeOf(id, count), isCommitted: true })),
     )) as readonly Outcome[];
     left = left.filter((_, index) => answers[index]?.errno !== 0);
     if (left.length === 0) break;
     yield [{ kind: "pause" }];
   }
-  yield* propose(shard, serverEntry({ type: "forget", id }));
+  yield* propose(shard, serverEntry({ type: "forget", ...rangeOf(id, count) }));
 }
 
 /** Ends a transaction that `shard` has prepared, unless somebody works on it. */

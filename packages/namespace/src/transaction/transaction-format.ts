@@ -6,7 +6,7 @@
  *     crossing   | id | client 1, clientId if 1 | commands bytes | count v | copy | … |
  *     copy       | kind 1 | inode: ino v, exists 1, inode | dirent: parent v, name, ino v or 0, kind 1
  *                | xattr: ino v, name, exists 1, value | place: ino v, parent v |
- *     lock       | ino v | mode 1 |
+ *     lock       | ino v | mode 1 | name, if the mode is 3 |
  *     book       | version 1 | count v | crossing, count v, locks | … | count v | id, count v, shard v … | … |
  *
  * Nothing that is read here refers to the input.
@@ -23,6 +23,7 @@ import type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId
 /** The numbers are on disk: never changed. */
 const copyKinds = ["inode", "dirent", "xattr", "place"] as const satisfies readonly RecordCopy["kind"][];
 const lockModes = ["place", "use", "move"] as const satisfies readonly Lock["mode"][];
+const useOfName = 3;
 
 export function writeTransactionId(writer: ByteWriter, { shard, term, number }: TransactionId): void {
   writer.varint(shard).varint(term).varint(number);
@@ -112,13 +113,18 @@ export function readCrossing(reader: ByteReader): Crossing {
 }
 
 function readLock(reader: ByteReader): Lock {
-  return { ino: readInodeNumber(reader), mode: lockModes[reader.u8()] ?? corrupt("a lock has an unknown mode") };
+  const [ino, mode] = [readInodeNumber(reader), reader.u8()];
+  if (mode === useOfName) return { ino, mode: "use", name: readName(reader) };
+  return { ino, mode: lockModes[mode] ?? corrupt("a lock has an unknown mode") };
 }
 
 function writePrepared(writer: ByteWriter, prepared: Prepared): void {
   writeCrossing(writer, prepared);
   writer.varint(prepared.locks.length);
-  for (const { ino, mode } of prepared.locks) writer.varint(ino).u8(lockModes.indexOf(mode));
+  for (const { ino, mode, name } of prepared.locks) {
+    if (name === undefined) writer.varint(ino).u8(lockModes.indexOf(mode));
+    else writer.varint(ino).u8(useOfName).latin1(name);
+  }
 }
 
 function readPrepared(reader: ByteReader): Prepared {

@@ -4,7 +4,10 @@
  *
  * Invariant: a lock ends only with its transaction, so it outlives restarts, snapshots and leaders.
  */
-import type { ClientId, InodeNumber } from "@cfs/core";
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import type { Command } from "../commands.ts";
+import type { Missing } from "../state/state.ts";
+import { ownerOf } from "./record-copy.ts";
 import type { RecordCopy } from "./record-copy.ts";
 
 /** Numbers of a term begin anew, and a term has one leader: no two transactions share an id. */
@@ -26,6 +29,8 @@ export interface TransactionId {
 export interface Lock {
   readonly ino: InodeNumber;
   readonly mode: "place" | "use" | "move";
+  /** Limits "use" to one name of a directory. Such locks on different names exclude nothing. */
+  readonly name?: Name;
 }
 
 /** What a transaction is: all that a shard needs to carry out its part. */
@@ -57,6 +62,15 @@ export interface TransactionBook {
 
 /** Of each kind in one shard. More have to wait: all are looked at for every command. */
 export const openTransactionsMax = 1_024;
+/** Chains leave the rest to single transactions, also while they wait for a dark shard. */
+export const chainedTransactionsMax = 768;
+/** A shard carries out its part of a chain in one entry, which must not hold up its node. */
+export const chainCountMax = 256;
+
+/** Whether `id` is one of so many numbers from `first` on. */
+export function isAmong(id: TransactionId, first: TransactionId, count: number): boolean {
+  return id.shard === first.shard && id.term === first.term && id.number >= first.number && id.number - first.number < count;
+}
 
 export function isSameTransaction(a: TransactionId, b: TransactionId): boolean {
   return a.shard === b.shard && a.term === b.term && a.number === b.number;
@@ -66,20 +80,36 @@ export function transactionText({ shard, term, number }: TransactionId): string 
   return `${shard}/${term}/${number}`;
 }
 
-function excludes(a: Lock["mode"], b: Lock["mode"]): boolean {
-  return a === "place" || b === "place" ? a === "move" || b === "move" : true;
+function excludes(a: Lock, b: Lock): boolean {
+  if (a.mode === "place" || b.mode === "place") return a.mode === "move" || b.mode === "move";
+  return a.name === undefined || b.name === undefined || a.name === b.name;
+}
+
+/**
+ * In a directory that mounts share, changes of different names commute, with its times and counts.
+ */
+export function narrowLocks(command: Command | undefined, locks: readonly Lock[]): readonly Lock[] {
+  if (command === undefined || !("isConcurrent" in command) || command.name === null) return locks;
+  const names: Lock[] = [{ ino: command.parent, mode: "use", name: command.name }];
+  if (command.type === "rename") names.push({ ino: command.newParent, mode: "use", name: command.newName });
+  return locks.flatMap((lock) => {
+    const narrow = names.filter(({ ino, mode }) => ino === lock.ino && mode === lock.mode);
+    return narrow.length > 0 ? narrow : lock;
+  });
 }
 
 /** Whether another transaction stands in the way of somebody who needs these locks. */
-export function isHindered(book: TransactionBook, wanted: readonly Lock[]): boolean {
+export function isHindered(book: Pick<TransactionBook, "prepared">, wanted: readonly Lock[]): boolean {
   if (book.prepared.length === 0) return false;
-  const modes = new Map(wanted.map(({ ino, mode }) => [ino, mode]));
-  return book.prepared.some(({ locks }) =>
-    locks.some(({ ino, mode }) => {
-      const other = modes.get(ino);
-      return other !== undefined && excludes(mode, other);
-    }),
-  );
+  const byInode = Map.groupBy(wanted, ({ ino }) => ino);
+  return book.prepared.some(({ locks }) => locks.some((lock) => byInode.get(lock.ino)?.some((other) => excludes(lock, other)) === true));
+}
+
+/** As `isLocked`, for one record, and for a reader who needs no times and counts of directories. */
+export function isRecordLocked(book: TransactionBook, wanted: Missing): boolean {
+  const [owner, wantedName] = [ownerOf(wanted), wanted.kind === "dirent" ? wanted.name : undefined];
+  const covers = ({ ino, mode, name }: Lock): boolean => ino === owner && mode !== "place" && (name === undefined || name === wantedName);
+  return book.prepared.some(({ locks }) => locks.some(covers));
 }
 
 /** Whether a transaction may be about to change the inode, its names or attributes. */

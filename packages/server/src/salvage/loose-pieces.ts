@@ -46,7 +46,9 @@ export async function recoverLoosePieces(parts: CopyParts, isWanted: (shard: num
 /** A file in another shard than its name, as most files of `/`, is made by a transaction. */
 export function namesIn(command: Command): { readonly ino: number; readonly parent: number; readonly name: string }[] {
   if (command.type === "prepare")
-    return decodeCommands(command.crossing.commands).flatMap((one) => (one.type === "makeNode" && one.kind === "file" ? namesIn(one) : []));
+    return [command.crossing, ...(command.chained ?? [])]
+      .flatMap(({ commands }) => decodeCommands(commands))
+      .flatMap((one) => (one.type === "makeNode" && one.kind === "file" ? namesIn(one) : []));
   if (command.type !== "makeNode" && command.type !== "link") return [];
   const { ino, parent, name } = command;
   return name === null || nameError(name) !== null ? [] : [{ ino, parent, name }];

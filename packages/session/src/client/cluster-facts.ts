@@ -3,6 +3,7 @@ import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
 import {
   rulesWithFirstPages,
+  rulesWithChains,
   rulesWithRepeatedClaims,
   rulesWithRootFiles,
   rulesWithSharedWork,
@@ -30,6 +31,7 @@ export abstract class ClusterFacts extends SessionQueries {
   sharesWork: boolean = false;
   #awaitsSpace = false;
   protected mayRepeatClaims: boolean = false;
+  hasChains = false;
   #knowsRootFiles = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
@@ -69,6 +71,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.mayRepeatClaims ||= rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
+    this.hasChains ||= rulesVersion >= rulesWithChains;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }

@@ -3,7 +3,7 @@ import { assert, shardKeyCount } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
-import type { Basis, RemoteListener } from "@cfs/vfs";
+import type { Basis, Crossed, RemoteListener } from "@cfs/vfs";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite } from "./growing-write.ts";
 import { fates } from "./kept-changes.ts";
@@ -46,7 +46,7 @@ export class CommandStream {
     command: ClientCommand,
     payload: readonly Uint8Array[],
     release: (() => void) | null,
-    isCrossing: boolean,
+    crossing: Crossed,
     buffer: Uint8Array | undefined,
     basis: Basis | null,
   ): void {
@@ -56,7 +56,8 @@ export class CommandStream {
     const kept = this.#parts.kept?.add(seq, frame.head, payload, basis === null ? undefined : encodeBasis(basis)) ?? null;
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const slot = homeShardOf(command, shardKeyCount);
-    const unsettled = { seq, kept, frame, release, slot, isCrossing, spaceBytes, basis, fate: fates.plain };
+    const [isCrossing, shards] = [crossing !== false, typeof crossing === "boolean" ? undefined : crossing];
+    const unsettled = { seq, kept, frame, release, slot, isCrossing, shards, spaceBytes, basis, fate: fates.plain };
     this.unsettled.add(unsettled, command);
     if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
       return this.#send(unsettled, command);

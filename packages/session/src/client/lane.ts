@@ -33,6 +33,8 @@ export class Lane {
   readonly writes: PackedWrites;
   /** The last command that was sent here. */
   sentSeq = 0;
+  /** The last one that needs several shards. */
+  crossingSeq = 0;
   /** The commands of this lane up to this one are durable. */
   durableSeq = 0;
   /** From the welcome: the last command that each shard of this server had applied. */

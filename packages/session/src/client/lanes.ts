@@ -29,6 +29,11 @@ export interface Router {
   need(shard: number): void;
 }
 
+interface SentAt {
+  readonly lane: Lane;
+  readonly seq: number;
+}
+
 /** So many leases or files fit into one frame, with space to spare. */
 const listLengthMax = 32_768;
 
@@ -44,8 +49,10 @@ export class Lanes {
   #rank = 0;
   /** Messages `closed` that still wait here. */
   #heldCloses = 0;
-  /** The last command that may change shards of other lanes. */
-  #crossing: { readonly lane: Lane; readonly seq: number } | null = null;
+  /** By shard: the last command that uses it. That one has waited for those of other lanes. */
+  readonly #lastUses: Map<number, SentAt> = new Map();
+  /** The last command that may change any shard. */
+  #crossing: SentAt | null = null;
   /** Nothing behind the answer to this flush leaves before `goOn`. */
   #holdId: number | null = null;
   #isHolding = false;
@@ -209,9 +216,21 @@ export class Lanes {
   #mayGo(item: Ordered): boolean {
     if (this.#isHolding) return false;
     const [lane, crossing] = [this.#laneOf(item), this.#crossing];
-    if (item.order !== "all") return crossing === null || crossing.lane === lane || crossing.lane.durableSeq >= crossing.seq;
-    if (lane === null || this.#aside.length > 0) return false;
-    return this.list.every((other) => other === lane || (other.durableSeq >= other.sentSeq && other.openCloses.length === 0));
+    const { order, command } = item;
+    if (!isBehind(lane, crossing)) return false;
+    if (order !== "all" && command !== undefined) return isBehind(lane, this.#lastUses.get(this.shardOf(command.slot)));
+    if (order !== "all") return this.list.every((other) => other === lane || other.durableSeq >= other.crossingSeq);
+    if (lane === null || this.#aside.length > 0 || this.list.some((other) => other !== lane && other.openCloses.length > 0)) return false;
+    if (command?.shards !== undefined) return command.shards.every((shard) => isBehind(lane, this.#lastUses.get(shard)));
+    return this.list.every((other) => other === lane || other.durableSeq >= other.sentSeq);
+  }
+
+  #noteUses(lane: Lane, { seq, slot, isCrossing, shards }: UnsettledCommand): void {
+    const use = { lane, seq };
+    if (isCrossing) lane.crossingSeq = seq;
+    if (shards !== undefined) for (const shard of shards) this.#lastUses.set(shard, use);
+    else if (isCrossing) this.#crossing = use;
+    else this.#lastUses.set(this.shardOf(slot), use);
   }
 
   #go(item: Ordered): void {
@@ -228,7 +247,7 @@ export class Lanes {
     if (command === undefined) return lane.writes.pass(frame, false);
     lane.sentSeq = command.seq;
     lane.underWay.push(item);
-    if (item.order === "all") this.#crossing = { lane, seq: command.seq };
+    this.#noteUses(lane, command);
     // Packing needs requests, which wait for the claim, which waits for this command.
     if (packable === null || state !== "claimed") lane.writes.pass(frame, true);
     else lane.writes.add(command.seq, frame, packable);
@@ -237,6 +256,7 @@ export class Lanes {
   /** Takes back what the lane had under way. Its shards have no lane until `route`. */
   remove(lane: Lane): void {
     if (this.#crossing?.lane === lane) this.#crossing = null;
+    for (const [shard, use] of this.#lastUses) if (use.lane === lane) this.#lastUses.delete(shard);
     this.list = this.list.filter((other) => other !== lane);
     this.#byShard = this.#byShard.map((other) => (other === lane ? null : other));
     // A close must not come twice. The next hello stops it, if it is still on its way.
@@ -300,6 +320,11 @@ export class Lanes {
       frames.hurry();
     }
   }
+}
+
+/** Whether a frame that leaves on this lane now takes effect after that command. */
+function isBehind(lane: Lane | null, earlier: SentAt | null | undefined): boolean {
+  return !earlier || earlier.lane === lane || earlier.lane.durableSeq >= earlier.seq;
 }
 
 function frameOf(message: ClientMessage): Frame {

@@ -21,7 +21,7 @@ import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
-import type { Backlog, Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import type { Backlog, Basis, Crossed, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { ClusterFacts } from "./cluster-facts.ts";
 import { Connections, leaseMs } from "./connections.ts";
 import type { SessionMessage, Welcome } from "./connections.ts";
@@ -393,7 +393,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     command: ClientCommand,
     payload: readonly Uint8Array[],
     release: (() => void) | null,
-    isCrossing = true,
+    crossing: Crossed = true,
     buffer?: Uint8Array,
     basis: Basis | null = null,
   ): void {
@@ -401,7 +401,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       release?.();
       throw this.#closedBy;
     }
-    this.#stream.submit(seq, command, payload, release, isCrossing, buffer, basis);
+    this.#stream.submit(seq, command, payload, release, crossing, buffer, basis);
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {

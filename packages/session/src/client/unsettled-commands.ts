@@ -30,6 +30,8 @@ export interface UnsettledCommand {
   readonly slot: number;
   /** It may read or change other shards. */
   readonly isCrossing: boolean;
+  /** Of a crossing command that depends on no other shard than these. */
+  readonly shards?: readonly number[] | undefined;
   /** The free space that it may take. */
   spaceBytes: number;
   /** Frees the memory of its payload. The command that replaces it takes this over. */

@@ -5,7 +5,8 @@
  * Commands are proposed one after the other without waiting for their outcomes; a request waits
  * until everything before it has been applied. Only a read passes what changes other bytes.
  * Commands go to the shard of the inode that they name first. One that needs other shards too waits
- * for all before it, and those behind it wait for it, unless they join it in a series.
+ * for all before it, and those behind it wait for it, unless they join it in a chain
+ * (look-ahead.ts), or under older rules in a series.
  * Invariant: payload memory is given back exactly once.
  */
 import { assert, CfsError, Fifo } from "@cfs/core";
@@ -14,6 +15,7 @@ import { homeShardOf, isHeavy, mayJoinSeries, seriesCountMaxOf } from "@cfs/name
 import type { ClientCommand } from "@cfs/namespace";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import { loadForCommand } from "./cold-records.ts";
+import { LookAhead } from "./look-ahead.ts";
 import type { PushedSegment } from "./ports.ts";
 import { Proposals } from "./proposals.ts";
 import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
@@ -39,6 +41,7 @@ export class CommandQueue {
   readonly #unapplied = new UnappliedWrites();
   readonly #items: Fifo<Item> = new Fifo();
   readonly #proposals: Proposals;
+  readonly #ahead: LookAhead;
   /** Commands whose records are being loaded. They load side by side while they wait here. */
   readonly #loading: Map<ClientCommand, Promise<unknown>> = new Map();
   #working: Promise<void> | null = null;
@@ -61,6 +64,8 @@ export class CommandQueue {
       onLost: (reason) => (this.#isClosed ? undefined : events.onFailed(CfsError.from(reason))),
       giveBack: (payload) => this.#giveBack(payload),
     });
+    const mayNeedOthers = (command: ClientCommand): boolean => this.#proposals.mayNeedOthers(command);
+    this.#ahead = new LookAhead({ shards: parts.shards, mayNeedOthers, loading: (command) => this.#loading.get(command) }, clientId);
   }
 
   /** The memory of what waits here, roughly. */
@@ -161,8 +166,8 @@ export class CommandQueue {
   }
 
   /** What comes later waits for `work`, which begins when all that came before is applied. */
-  waitFor(work: () => Promise<void>): void {
-    this.#add({ kind: "wait", work });
+  waitFor(work: () => Promise<void>, isNeedless?: Promise<boolean>): void {
+    this.#add({ kind: "wait", work, isNeedless });
     this.#work();
   }
 
@@ -194,8 +199,9 @@ export class CommandQueue {
     // One turn of the loop first, so that what came together is gathered before it is worked on.
     await Promise.resolve();
     for (let item = this.#items.first; item && !this.#isClosed; item = this.#items.first) {
+      if (this.#ahead.isActive && !this.#ahead.covers(item)) await this.#endChains();
       if (item.kind === "wait") {
-        await this.#proposals.allApplied().then(item.work);
+        if (item.isNeedless === undefined || !(await item.isNeedless)) await this.#proposals.allApplied().then(item.work);
         this.#items.shift();
         continue;
       }
@@ -244,13 +250,8 @@ export class CommandQueue {
         if (this.#isClosed) return;
         this.#items.shift();
         this.#proposals.propose(item.seq, rest, item.payload);
-      } else if (item.kind === "command" && this.#proposals.mayNeedOthers(item.command)) {
-        await this.#proposals.allApplied();
-        if (this.#isClosed) return;
-        // It may have been in doubt only because of the commands before it.
-        if (!this.#proposals.mayNeedOthers(item.command)) continue;
-        this.#proposeCrossing(item);
-        await this.#proposals.allApplied();
+      } else if (item.kind === "command" && !this.#ahead.isActive && this.#proposals.mayNeedOthers(item.command)) {
+        await this.#cross(item);
       } else {
         this.#items.shift();
         if (item.kind === "request") this.#proposals.whenApplied(item.answer, item.passesAtimes);
@@ -268,6 +269,21 @@ export class CommandQueue {
     if (item.kind !== "command" || item.payload === null || item.command.type !== "write") return null;
     const writes = [item.command];
     return space.pace?.(item.payload.length)?.then(() => this.#space.whenTaken(writes) ?? undefined) ?? this.#space.whenTaken(writes);
+  }
+
+  /** Carries out the first item, or leaves it there when it can go as any other command. */
+  async #cross(first: Item & { readonly kind: "command" }): Promise<void> {
+    await this.#proposals.allApplied();
+    // It may have been in doubt only because of the commands before it.
+    if (this.#isClosed || !this.#proposals.mayNeedOthers(first.command)) return;
+    if (this.#items.length > 1 && ((await this.#ahead.begin(this.#items)) || this.#isClosed)) return;
+    this.#proposeCrossing(first);
+    await this.#proposals.allApplied();
+  }
+
+  #endChains(): Promise<void> {
+    this.#ahead.end();
+    return this.#proposals.allApplied();
   }
 
   /** Proposes the first item, with those behind it that can share its transaction. */
@@ -325,6 +341,7 @@ export class CommandQueue {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#ahead.close();
     this.#groups.close();
     this.#space.close();
     await this.#working;

@@ -146,8 +146,24 @@ export class LinkRules {
     };
     const inos = this.#elsewhere(inodesOf(command));
     if (inos.length === 0) return judge();
-    // An earlier command may still be making the inode.
-    return new Promise((resolve) => queue.waitFor(() => this.#read(inos).then(() => resolve(judge()))));
+    // An earlier command may still be making the inode. So only a permission counts at once.
+    const isAllowed = this.#isAllowedNow(inos, judge);
+    const later = new Promise<CfsError | null>((resolve) => queue.waitFor(() => this.#read(inos).then(() => resolve(judge())), isAllowed));
+    return isAllowed.then((isSo) => (isSo ? null : later));
+  }
+
+  /** False after an error too, which the second look meets again. */
+  async #isAllowedNow(inos: readonly InodeNumber[], judge: () => Promise<CfsError | null> | null): Promise<boolean> {
+    try {
+      const copies = await Promise.all(inos.map((ino) => this.#parts.others.read({ kind: "inode", ino, withInline: false })));
+      for (const copy of copies) {
+        if (copy.kind !== "inode" || copy.inode === null) return false;
+        this.#copies.set(copy.ino, { tree: copy.inode.tree });
+      }
+      return (await judge()) === null;
+    } catch {
+      return false;
+    }
   }
 
   /** What may be answered of the request, or why nothing. */

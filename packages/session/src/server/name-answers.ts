@@ -6,7 +6,7 @@
  */
 import { isLeaseToWrite, isSlotKey } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, WantedLease } from "@cfs/core";
-import { nameCookie, nameKeyOf } from "@cfs/namespace";
+import { isRecordLocked, nameCookie, nameKeyOf } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { encodeNameReply } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
@@ -65,10 +65,7 @@ export class NameAnswers {
   /** Null unless a transaction that has used the name is still open in this shard. */
   #whenFinished({ parent, name }: NameRequest): Promise<void> | null {
     const log = logOf(this.#parts.shards, parent);
-    const isUsed = log.state
-      .transactions()
-      .prepared.some(({ reads }) => reads.some((read) => read.kind === "dirent" && read.parent === parent && read.name === name));
-    return isUsed ? log.whenUnlocked(parent) : null;
+    return isRecordLocked(log.state.transactions(), { kind: "dirent", parent, name }) ? log.whenUnlocked(parent) : null;
   }
 
   /** A kernel looks a name up before it changes it. That change should need no second request. */

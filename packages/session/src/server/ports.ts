@@ -17,6 +17,7 @@ import type {
   NewSegment,
   Outcome,
   Placement,
+  PlannedTransaction,
   QuotaNews,
   QuotaReport,
   RecordCopy,
@@ -49,6 +50,21 @@ export interface Committed {
   readonly outcome: Outcome;
 }
 
+/** Transactions that the other shards prepare ahead. `ShardLog.propose` then decides them. */
+export interface ShardChains {
+  countMax(clientId: ClientId): number;
+  /** For the first commands. Null for one that needs no other shard. */
+  plan(clientId: ClientId, commands: readonly ClientCommand[]): Promise<readonly (PlannedTransaction | null)[]>;
+  begin(clientId: ClientId, steps: readonly (PlannedTransaction & { readonly seq: number })[]): OpenChain;
+}
+
+export interface OpenChain {
+  readonly prepared: Promise<void>;
+  /** Its remaining commands need a new plan. */
+  readonly isBroken: boolean;
+  end(): void;
+}
+
 /**
  * The log of a shard, and the state that its commands made. A command that needs other shards too
  * is carried out in all of them.
@@ -64,6 +80,7 @@ export interface ShardLog {
    * Several are a series (`mayJoinSeries`). A log without transactions lacks it.
    */
   proposeCrossing?(proposals: readonly Proposal[]): Promise<Committed>[];
+  readonly chains?: ShardChains;
   /** A command of the server's own. Resolves with its outcome, whatever it is. */
   run(command: Command): Promise<Outcome>;
   /** As `run`, for a command that must succeed. Throws `refusal` otherwise. */

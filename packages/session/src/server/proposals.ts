@@ -7,7 +7,7 @@
  */
 import { assert, CfsError, errnoByCode, Fifo, withinSpan } from "@cfs/core";
 import type { ClientId, Span } from "@cfs/core";
-import { homeShardOf, isAtimeUpdate, mayNameDirectory, mayNeedOthers } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate, mayNameDirectory, mayNeedOthers, withoutVia } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
@@ -221,7 +221,7 @@ export class Proposals {
       else onDone?.(index);
       this.#settled(sent, "applied");
     };
-    return { proposal: { seq, seqCount, command, clientId: this.#clientId, payload }, settled, lost };
+    return { proposal: { seq, seqCount, command: withoutVia(command), clientId: this.#clientId, payload }, settled, lost };
   }
 
   /**

@@ -16,7 +16,7 @@ export type Item =
       readonly payload: Uint8Array | null;
       readonly why: Promise<CfsError | null>;
     }
-  | { readonly kind: "wait"; readonly work: () => Promise<void> }
+  | { readonly kind: "wait"; readonly work: () => Promise<void>; readonly isNeedless?: Promise<boolean> | undefined }
   | { readonly kind: "request"; readonly passesAtimes: boolean; readonly holdsBack?: true; readonly answer: () => void };
 
 type WithCommands = Exclude<Item, { readonly kind: "request" | "wait" }>;

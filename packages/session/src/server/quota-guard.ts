@@ -8,7 +8,7 @@
 import { CfsError, RecentMap } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { accountName, fileSizeMax, groupOfNew, measures, nameGrowthBytes, unallocatedBytes, xattrGrowthBytes } from "@cfs/namespace";
-import type { Account, Allocate, ClientCommand, CopyRange, Inode, KvState, Measure, SetXattr } from "@cfs/namespace";
+import type { Account, Allocate, ClientCommand, CopyRange, Inode, KvState, Measure, RecordCopy, SetXattr } from "@cfs/namespace";
 import type { CommandQueue } from "./command-queue.ts";
 import type { OtherServers, QuotaPort, ShardLogs } from "./ports.ts";
 import { placeOfTree } from "./quota-requests.ts";
@@ -48,16 +48,16 @@ export class QuotaGuard {
       return this.#mayHaveQuotas ? new Promise((resolve) => queue.waitFor(() => this.#measure(command).then(resolve))) : null;
     const bars = this.#parts.quotas?.bars[this.knowsQuotas ? "overdrawn" : "full"];
     if (bars === undefined || bars.size === 0) return null;
-    // The server has the inode that a command names first.
     const other =
       command.type === "rename" ? [command.parent, command.newParent] : command.type === "link" ? [command.ino, command.parent] : [];
-    const elsewhere = other.find((ino) => findLog(this.#parts.shards, ino) === null);
-    if (elsewhere === undefined) {
+    const elsewhere = other.filter((ino) => findLog(this.#parts.shards, ino) === null);
+    if (elsewhere.length === 0) {
       const refusal = this.#judge(command, bars, (ino) => this.#known(ino));
       return refusal && Promise.resolve(refusal);
     }
-    return this.#parts.others.read({ kind: "inode", ino: elsewhere, withInline: false }).then(
-      (copy) => this.#judge(command, bars, (ino) => (ino === elsewhere && copy.kind === "inode" ? copy.inode : null) ?? this.#known(ino)),
+    const inodeOf = (copy: RecordCopy | undefined): Charged | null => (copy?.kind === "inode" ? copy.inode : null);
+    return Promise.all(elsewhere.map((ino) => this.#parts.others.read({ kind: "inode", ino, withInline: false }))).then(
+      (copies) => this.#judge(command, bars, (ino) => inodeOf(copies[elsewhere.indexOf(ino)]) ?? this.#known(ino)),
       (reason: unknown) => CfsError.from(reason),
     );
   }

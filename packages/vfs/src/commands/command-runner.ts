@@ -7,7 +7,7 @@
  * a reap of an inode that is no longer cached, and a write under a stake.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
+import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf, withoutVia } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Inode, Moment, Write } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
@@ -20,6 +20,7 @@ import type { Attempts } from "./attempts.ts";
 import type { Durability } from "./durability.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
 import { quickError, quickErrorOf } from "./quick-error.ts";
+import { ShardUses } from "./shard-uses.ts";
 import { StampClock } from "./stamp-clock.ts";
 import type { PooledPayload } from "./write-memory.ts";
 
@@ -58,9 +59,10 @@ export class CommandRunner {
   readonly #handOver: HandOver | undefined;
   readonly #isReadOnly: boolean;
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
-  /** The home shard of the command that runs, and whether the command has used another one. */
+  readonly #uses: ShardUses;
+  /** The home shard of the command that runs, and all its shards once it has used another one. */
   #home = 0;
-  #isCrossing = false;
+  #shards: number[] | null = null;
   /** The command that runs; null at all other times. */
   #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
   #terms: ChangeTerms | null = null;
@@ -75,6 +77,7 @@ export class CommandRunner {
     this.#clock = new StampClock(parts.clock);
     this.#state = parts.state;
     this.#durability = parts.durability;
+    this.#uses = new ShardUses(parts.durability, parts.remote.placement.shardCount);
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
     this.#handOver = parts.handOver;
@@ -87,10 +90,15 @@ export class CommandRunner {
   }
 
   #use(ino: InodeNumber): void {
-    this.#isCrossing ||= shardOf(ino, this.#remote.placement.shardCount) !== this.#home;
     if (this.#running === null) return;
+    this.#useShardOf(ino);
     const inode = this.#state.peekInode(ino)?.inode;
     if (inode) noteSeen(this.#running.basis, inode);
+  }
+
+  #useShardOf(ino: InodeNumber): void {
+    const shard = shardOf(ino, this.#remote.placement.shardCount);
+    if (shard !== this.#home && this.#shards?.includes(shard) !== true) (this.#shards ??= [this.#home]).push(shard);
   }
 
   get isReadOnly(): boolean {
@@ -175,10 +183,11 @@ export class CommandRunner {
    * names the command.
    */
   apply(plain: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
-    const command = this.#marked(plain);
+    // A late change comes with the home that it had.
+    const command = this.#marked(withoutVia(plain));
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
-    this.#isCrossing = false;
-    if (command.type === "makeNode") this.#use(command.ino);
+    this.#shards = null;
+    if (command.type === "makeNode") this.#useShardOf(command.ino);
     const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
     this.#running = { command, basis };
     this.#applyAs(command, this.#durability.lastSeq + 1);
@@ -196,7 +205,8 @@ export class CommandRunner {
   submitStaked(command: Write, payload: PooledPayload, inode: Inode): void {
     const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
     noteSeen(basis, inode);
-    this.#isCrossing = false;
+    this.#home = homeShardOf(command, this.#remote.placement.shardCount);
+    this.#shards = null;
     this.#state.changedWithoutRecord(command.ino, this.#durability.lastSeq + 1);
     this.#announce(command, this.#durability.lastSeq + 1, 0);
     this.#submit(command, payload, command.lengthBytes, basis);
@@ -265,9 +275,26 @@ export class CommandRunner {
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number, basis?: Basis): void {
     const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
-    const burden = payload === null ? (this.#isCrossing ? "crossing" : "none") : "payload";
+    const shards = this.#shards;
+    if (shards !== null && payload === null && this.#remote.hasChains === true)
+      return this.#submitCrossing(command, shards, spaceBytes, basis);
+    const burden = payload === null ? (shards === null ? "none" : "crossing") : "payload";
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
-    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer, basis);
+    this.#uses.note(seq, this.#home, this.#home);
+    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, shards !== null, payload?.buffer, basis);
+  }
+
+  #submitCrossing(command: ClientCommand, shards: readonly number[], spaceBytes: number, basis?: Basis): void {
+    const mayChoose = command.type === "unlink" || command.type === "rename" || (command.type === "link" && command.restores === undefined);
+    // Only the home shard takes no locks, for which the others in a shared directory would wait.
+    const home = mayChoose && !this.#state.isShared(command.parent) ? this.#uses.bestHome(shards) : this.#home;
+    const seq = this.#durability.submit(0, spaceBytes, false, this.#uses.isChained(home, shards) ? "chained" : "crossing");
+    for (const shard of shards) this.#uses.note(seq, home, shard);
+    // A tree that was written aside can lie in any shards, so its rename waits for all of them.
+    const isDirectory = (ino: InodeNumber | 0 = 0): boolean => ino !== 0 && this.#state.peekInode(ino)?.inode?.kind === "directory";
+    const movesTree = command.type === "rename" && (isDirectory(basis?.named) || isDirectory(basis?.replaced));
+    const sent = mayChoose && home !== this.#home ? { ...command, via: home } : command;
+    this.#remote.submit(seq, sent, noPayload, null, movesTree || shards, undefined, basis);
   }
 
   #finish<T>(result: T): T {

@@ -23,14 +23,17 @@ const commandMemoryBytes = 1024;
 /** The same on the wire. */
 const commandWireBytes = 128;
 
-/** What makes a command slow: it has a payload, or it needs several shards. */
-export type Burden = "none" | "payload" | "crossing";
+/** Chains can break up. With this weight, the smallest send window has 128 of their commands. */
+const chainedWindowBytes = 2048;
+
+/** What makes a command slow: it has a payload, or it needs several shards, alone or in a chain. */
+export type Burden = "none" | "payload" | "crossing" | "chained";
 
 /**
  * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
  * for so many commands.
  */
-export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
+export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128, chained: 512 };
 
 /** Whether a wait includes this parked command. */
 export type Needs = (change: ParkedChange) => boolean;
@@ -71,7 +74,7 @@ export class Durability {
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
-  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0 };
+  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0, chained: 0 };
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
@@ -136,27 +139,31 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
-    const { none, payload, crossing } = this.#counts;
+    const { none, payload, crossing, chained } = this.#counts;
     const backlog = this.#remote.backlog ?? null;
-    if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || none + payload + crossing > (backlog.operations || Infinity)))
+    if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || this.#submitted.length > (backlog.operations || Infinity)))
       return false;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
-      this.#wireBytes <= (this.#window?.bytes ?? Infinity) &&
+      this.#windowBytes <= (this.#window?.bytes ?? Infinity) &&
       none <= countsMax.none &&
       payload <= this.#writeCountMax &&
-      crossing <= countsMax.crossing
+      crossing <= countsMax.crossing &&
+      chained <= countsMax.chained
     );
   }
 
   get #wireBytes(): number {
-    const { none, payload, crossing } = this.#counts;
-    return this.#memoryBytes - (none + payload + crossing) * (commandMemoryBytes - commandWireBytes);
+    return this.#memoryBytes - this.#submitted.length * (commandMemoryBytes - commandWireBytes);
   }
 
-  /** The last command needs several shards, and is not durable yet. */
+  get #windowBytes(): number {
+    return this.#wireBytes + this.#counts.chained * chainedWindowBytes;
+  }
+
+  /** A chain is on its way, or the last command needs several shards and is not durable yet. */
   get isCrossing(): boolean {
-    return this.#last?.burden === "crossing" && this.#durableSeq < this.#lastSeq;
+    return this.#counts.chained > 0 || (this.#last?.burden === "crossing" && this.#durableSeq < this.#lastSeq);
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
@@ -169,7 +176,7 @@ export class Durability {
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
     this.#last = item;
-    this.#window?.submitted(seq, this.#wireBytes);
+    this.#window?.submitted(seq, this.#windowBytes);
     return seq;
   }
 
@@ -267,7 +274,7 @@ export class Durability {
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;
-    this.#counts = { none: 0, payload: 0, crossing: 0 };
+    this.#counts = { none: 0, payload: 0, crossing: 0, chained: 0 };
     for (const waiter of waiters) waiter.reject(reason);
   }
 

@@ -126,7 +126,8 @@ test("only the first files of a burst cost a transaction", async () => {
   const { commands } = await costOf(1, async () => {
     for (let at = 0; at < 200; at++) await shell.open(`${at}`);
   });
-  expect(commands).toBe(32 * 4 + 168);
+  // The 32 decisions share one prepare, one finish and one forget.
+  expect(commands).toBe(32 + 3 + 168);
   await pass(1);
   await finish(shell.open("later"));
   expect([await shardAt("31"), await shardAt("32"), await shardAt("later")]).toEqual([1, 0, 1]);

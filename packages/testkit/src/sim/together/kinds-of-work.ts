@@ -127,6 +127,9 @@ export async function acrossShards(bed: WaitBed, count = 200, mountCount = 1): S
   const folders = Array.from({ length: 16 }, (_, at) => `${at}`);
   const tops: string[] = [];
   await repeat(mountCount, async () => tops.push(await prepare(bed, "drafts", "links", ...folders)));
+  // The first use of a shard costs a commit, once in the life of a mount.
+  for (const [rank, top] of tops.entries())
+    await bed.run(() => Promise.all(folders.map((folder) => bed.kernel(rank).chmod(`${top}/${folder}`, 0o755))));
   const step = (call: (kernel: SimKernel, top: string, at: number) => Promise<unknown>): Promise<Waits> =>
     onAll(bed, 0, async (kernel, rank, counted) => {
       const top = tops[rank];

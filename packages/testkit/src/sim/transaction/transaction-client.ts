@@ -2,7 +2,7 @@
  * A client of a file system with several shards. It sends one command or one series at a time, and
  * sends it again until it has an answer.
  */
-import { CfsError, inodeNumber } from "@cfs/core";
+import { CfsError, errnoByCode, inodeNumber } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { homeShardOf, rulesVersionMax } from "@cfs/namespace";
 import type { ClientCommand, Command, Outcome } from "@cfs/namespace";
@@ -74,6 +74,22 @@ export class TransactionClient {
         for (const proposal of proposals.filter(({ seq }) => seq <= appliedSeq)) committed.push(await transactions.propose(proposal));
         committed.push(...(await Promise.all(transactions.proposeCrossing(proposals.slice(committed.length)))));
         return committed.map(({ outcome }) => outcome);
+      }),
+    );
+  }
+
+  /** As a session does with any commands of one home, which need not be their usual one. */
+  runChain(home: number, commands: readonly ClientCommand[]): Promise<readonly Outcome[]> {
+    const proposals = commands.map((command) => this.#numbered(home, command));
+    return untilAnswered(this.#sim, () =>
+      this.#cluster.call(home, async ({ shard, transactions }) => {
+        const open = proposals.filter(({ seq }) => seq > (shard.state.session(this.id)?.seq ?? 0));
+        const plan = await transactions.chains.plan(this.id, commands.slice(commands.length - open.length));
+        const steps = open.flatMap(({ seq }, at) => (plan[at] ? [{ ...plan[at], seq }] : []));
+        if (steps.length > 0) await transactions.chains.begin(this.id, steps).prepared;
+        const outcomes = await Promise.all(proposals.map(async (proposal) => (await transactions.propose(proposal)).outcome));
+        if (outcomes.some(({ errno }) => errno === errnoByCode.AGAIN)) throw new CfsError("AGAIN", "the log has not taken a command");
+        return outcomes;
       }),
     );
   }

@@ -164,6 +164,8 @@ export class TransactionCluster implements Patient {
     const isLost = (command: Command): boolean =>
       this.#options.planted === "loseFinish" && command.type === "finish" && command.isCommitted && this.#random.chance(0.1);
     const sent = (command: Command): Command => {
+      if (this.#options.planted === "finishWholeChain" && command.type === "finish" && command.count !== undefined)
+        return { ...command, isCommitted: true };
       if (this.#options.planted !== "prepareFirstOnly" || command.type !== "prepare") return command;
       const { crossing } = command;
       return { ...command, crossing: { ...crossing, commands: encodeCommands(decodeCommands(crossing.commands).slice(0, 1)) } };
@@ -177,6 +179,7 @@ export class TransactionCluster implements Patient {
     };
     return {
       read: (wanted) => this.call(shard, ({ transactions }) => transactions.read(wanted), from),
+      readAll: (wanted) => this.call(shard, ({ transactions }) => transactions.readAll(wanted), from),
       run: (command) => (isLost(command) ? Promise.resolve({ errno: 0 }) : run(command)),
       fateOf: (id) => this.call(shard, ({ transactions }) => transactions.fateOf(id), from),
       confirm: () => this.call(shard, ({ transactions }) => transactions.confirm(), from),

@@ -27,6 +27,8 @@ export const transactionBugs = [
   "loseFinish",
   /** The other shards hear only of the first command of a series. */
   "prepareFirstOnly",
+  /** The other shards also carry out the part of a chain that was not decided. */
+  "finishWholeChain",
 ] as const;
 export type TransactionBug = (typeof transactionBugs)[number];
 

@@ -117,13 +117,20 @@ class TransactionRun {
 
   async #work(client: TransactionClient): Promise<void> {
     while (!this.#isCalm) {
-      const commands = this.#drawSeries(client);
-      const [first] = commands;
-      const outcomes = first === undefined ? [] : commands.length > 1 ? await client.runSeries(commands) : [await client.run(first)];
-      this.#checkAnswers(client, commands, outcomes);
+      // The other seeds keep their meaning, because some of them have found bugs.
+      const isChain = this.#sim.seed % 3 === 0 && this.#random.chance(0.5);
+      const commands = this.#drawSeries(client, isChain);
+      this.#checkAnswers(client, commands, await this.#send(client, commands, isChain));
       this.answeredCount += commands.length;
       await new Promise<void>((resolve) => void this.#sim.queue.schedule(this.#random.exponential(20_000), resolve));
     }
+  }
+
+  async #send(client: TransactionClient, commands: readonly DrawnCommand[], isChain: boolean): Promise<readonly Outcome[]> {
+    const [first] = commands;
+    if (first === undefined) return [];
+    if (isChain) return client.runChain(homeShardOf(first, this.#shardCount), commands);
+    return commands.length > 1 ? client.runSeries(commands) : [await client.run(first)];
   }
 
   /** Each command has a time of its own. */
@@ -140,17 +147,19 @@ class TransactionRun {
   /**
    * Most series are to succeed, so their commands come from a copy of the tree that follows them.
    */
-  #drawSeries(client: TransactionClient): readonly DrawnCommand[] {
+  #drawSeries(client: TransactionClient, isChain: boolean): readonly DrawnCommand[] {
     const first = this.#draw(client);
     if (first === null) return [];
-    if (!mayJoinSeries(first, first) || this.#random.chance(0.3)) return [first];
+    if (!isChain && (!mayJoinSeries(first, first) || this.#random.chance(0.3))) return [first];
     const trial = new DrawnCommands(this.#drawnFrom, startTime);
     for (const { command } of this.cluster.committed) trial.follow(command as DrawnCommand);
     const home = homeShardOf(first, this.#shardCount);
     const series: DrawnCommand[] = [];
-    for (let count = 0; count < 200 && series.length < 4; count++) {
+    for (let count = 0; count < 200 && series.length < (isChain ? 8 : 4); count++) {
       const next = count === 0 ? first : this.#drawFrom(trial);
-      if (next === null || !mayJoinSeries(first, next) || homeShardOf(next, this.#shardCount) !== home) continue;
+      if (next === null || !(isChain || mayJoinSeries(first, next))) continue;
+      const mayChooseHome = isChain && (next.type === "link" || next.type === "unlink" || next.type === "rename");
+      if (!mayChooseHome && homeShardOf(next, this.#shardCount) !== home) continue;
       if (trial.follow(next) === 0 || this.#random.chance(0.02)) series.push(next);
     }
     return series;
