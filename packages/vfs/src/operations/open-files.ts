@@ -18,6 +18,7 @@ import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { LatchedErrors } from "../commands/latched-errors.ts";
 import { quickError } from "../commands/quick-error.ts";
+import { SpreadFiles } from "../commands/spread-files.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { decodeHandle, encodeHandle } from "../hand-over/kept-handles.ts";
 import type { ShelfRecord } from "../hand-over/shelves.ts";
@@ -59,7 +60,7 @@ export interface OpenFilesParts {
   readonly seals: Seals;
   readonly leases: Leases;
   readonly locks: FileLocks;
-  readonly remote: Pick<Remote, "fetchXattr" | "placement">;
+  readonly remote: Pick<Remote, "fetchXattr" | "placement" | "placesRootFiles" | "dark">;
   readonly clock: Clock;
   readonly handOver?: HandOver | undefined;
 }
@@ -86,6 +87,7 @@ export class OpenFiles {
   readonly #locks: FileLocks;
   readonly #remote: OpenFilesParts["remote"];
   readonly #uses: UseReports;
+  readonly #spread: SpreadFiles;
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors;
   #lastHandle = 0;
@@ -106,6 +108,11 @@ export class OpenFiles {
     this.#locks = parts.locks;
     this.#remote = parts.remote;
     this.#uses = new UseReports(parts.remote, parts.clock);
+    this.#spread = new SpreadFiles({
+      remote: parts.remote,
+      isShared: (directory) => parts.leases.isShared(directory) || parts.leases.isContested(directory),
+      hasName: (directory, ino) => parts.state.peekInode(ino)?.parent === directory,
+    });
     this.#options = options;
     const { handOver } = parts;
     const next = (): number => handOver?.newNumber() ?? ++this.#lastHandle;
@@ -135,7 +142,7 @@ export class OpenFiles {
     return this.#commands.change(() => {
       let inode: Inode;
       try {
-        inode = this.#tree.make(parent, name, node, caller);
+        inode = this.#tree.make(parent, name, node, caller, this.#spread);
       } catch (reason) {
         // Somebody else was first: without O_EXCL that is an open.
         if (!(reason instanceof CfsError) || reason.code !== "EXISTS" || (flags & openExclusive) !== 0) throw reason;
@@ -147,7 +154,9 @@ export class OpenFiles {
         const file = this.#openInode(found, flags, caller);
         return this.#created(this.#tree.find(parent, name, caller), file);
       }
-      return this.#created(inode, this.#handleOf(inode, flags & ~openTruncate, caller));
+      const file = this.#handleOf(inode, flags & ~openTruncate, caller);
+      this.#spread.created(file.handle);
+      return this.#created(inode, file);
     });
   }
 
@@ -181,6 +190,7 @@ export class OpenFiles {
   release(handle: number): FileHandle | null {
     const file = this.files.close(handle);
     if (file === null) return null;
+    this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
     this.#leases.closed(file.ino);
@@ -241,6 +251,7 @@ export class OpenFiles {
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
     if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
+    else this.#spread.openedToRead(file.handle, inode, caller.pid);
     this.#uses.opened(inode);
     return file;
   }

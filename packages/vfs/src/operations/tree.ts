@@ -34,6 +34,7 @@ import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { RootFiles } from "../commands/root-files.ts";
+import type { SpreadFiles } from "../commands/spread-files.ts";
 import { NotLeased } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
@@ -162,6 +163,9 @@ export class Tree {
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
     const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.child(parent, name, dirent);
+    // A file of another server comes without the hint, which places its copies (spread-files.ts).
+    const cached = inode?.hasExtents === true ? this.#state.peekInode(inode.ino) : undefined;
+    if (cached?.parent === 0) cached.parent = parent;
     if (inode !== null) return inode;
     // The server refused a command that we had taken for done: what we know of this directory is
     // wrong.
@@ -220,7 +224,7 @@ export class Tree {
   }
 
   /** The new inode, inside a change. `name` null: without a name. */
-  make(parent: InodeNumber, name: Name | null, node: NewNode, caller: Caller): Inode {
+  make(parent: InodeNumber, name: Name | null, node: NewNode, caller: Caller, spread?: SpreadFiles): Inode {
     const { kind, mode, umask, rdev, target } = node;
     const make = (ino: InodeNumber): MakeNode => ({
       type: "makeNode",
@@ -240,7 +244,8 @@ export class Tree {
     // A file without a name is written once as a rule, and its link would be a second transaction.
     const isRootFile = parent === rootInode && kind === "file" && name !== null && beside === undefined;
     const slot = isRootFile ? this.#slotInRoot(name) : undefined;
-    const ino = this.#commands.applyNew({ kind, parent, name, beside, slot }, make);
+    const away = spread === undefined || name === null || isRootFile ? beside : (beside ?? this.#spreadPlace(spread, parent, name, caller));
+    const ino = this.#commands.applyNew({ kind, parent, name, beside: away, slot }, make);
     if (isRootFile) this.#rootFiles.noteMade();
     charge?.();
     this.#quotas.placed(ino, parent);
@@ -251,6 +256,13 @@ export class Tree {
   #slotInRoot(name: Name): number | undefined {
     const { slot } = this.#rootFiles;
     return slot === undefined || this.#isTaken(rootInode, name) ? undefined : slot;
+  }
+
+  /** The same for a file that is spread. Without a cached directory the step runs again anyway. */
+  #spreadPlace(spread: SpreadFiles, parent: InodeNumber, name: Name, caller: Caller): InodeNumber | undefined {
+    const directory = this.#state.peekInode(parent)?.inode;
+    const place = directory ? spread.choose(directory, name, caller.pid) : undefined;
+    return place === undefined || this.#isTaken(parent, name) ? undefined : place;
   }
 
   /** Then the command fails, and its error comes before that of a quota. */

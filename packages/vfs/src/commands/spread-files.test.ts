@@ -1,0 +1,45 @@
+/** Which creates of a shared directory in shard 1 go to another shard. */
+import { inodeNumber } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import type { Inode } from "@cfs/namespace";
+import { expect, test } from "vitest";
+import { SpreadFiles } from "./spread-files.ts";
+import type { SpreadFilesParts } from "./spread-files.ts";
+
+const directory = { ino: inodeNumber(5, 1), parent: 0, entryCount: 100 } as Inode;
+
+function open(more: Partial<SpreadFilesParts["remote"]> = {}) {
+  const remote = { placesRootFiles: true, placement: { shardCount: 4_096, isScattered: false }, ...more };
+  const files = new SpreadFiles({ remote, isShared: () => true, hasName: () => false });
+  let handle = 10;
+  /** Without a size the file stays open. */
+  const isSpread = (sizeBytes?: number): boolean => {
+    const place = files.choose(directory, "name" as Name, 7);
+    files.created(++handle);
+    if (sizeBytes !== undefined) files.closed(handle, sizeBytes);
+    return place !== undefined;
+  };
+  return { files, isSpread };
+}
+
+test.each([
+  [undefined, 96],
+  [4 << 20, 99],
+  [1 << 20, 24],
+  [500_000, 0],
+])("of 100 files of %s bytes, %i are spread", (sizeBytes, count) => {
+  const { isSpread } = open();
+  expect(Array.from({ length: 100 }, () => isSpread(sizeBytes)).filter(Boolean)).toHaveLength(count);
+});
+
+test("a copy from another directory of the same shard stays, and can share its data", () => {
+  const { files, isSpread } = open();
+  isSpread(1 << 30);
+  files.openedToRead(2, { ino: inodeNumber(9, 4_097), sizeBytes: 1 << 30 } as Inode, 7);
+  expect([isSpread(), isSpread()]).toEqual([false, true]);
+});
+
+test("none goes to a dark shard, and a single server spreads none", () => {
+  for (const { isSpread } of [open({ dark: { isEmpty: false, has: () => true } }), open({ placesRootFiles: false })])
+    expect([isSpread(1 << 30), isSpread()]).toEqual([false, false]);
+});
