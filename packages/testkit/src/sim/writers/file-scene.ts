@@ -9,6 +9,10 @@ import type { Probe, Scene, Stage } from "./scene.ts";
 import { orCode } from "./writer.ts";
 import type { Writer } from "./writer.ts";
 
+const largeBytes = 47_008;
+/** So many large records in a row make a mount pack a segment. */
+const burstCount = 20;
+
 export class FileScene implements Scene {
   readonly name: string;
   readonly mayConflict = true;
@@ -26,7 +30,7 @@ export class FileScene implements Scene {
     const [overlap, resize] = random.chance(0.4) ? [0, 0] : [random.pick([0.05, 0.5]), random.pick([0, 0.03, 0.3, 1])];
     this.#rates = { overlap, resize, look: random.pick([0.02, 0.1, 0.4]) };
     // The page cache splits records that cross pages, so those are not atomic.
-    this.#recordBytes = random.pick(overlap === 0 ? [512, 5_000, 47_008] : [16, 512, 4_096]);
+    this.#recordBytes = random.pick(overlap === 0 ? [512, 5_000, largeBytes] : [16, 512, 4_096]);
     this.#path = `${top}/a/file`;
     this.#counts = Array.from({ length: writerCount }, () => 0);
     this.name = overlap === 0 ? "different bytes" : resize === 0 ? "the same bytes" : resize === 1 ? "appends" : "appends and truncates";
@@ -47,11 +51,15 @@ export class FileScene implements Scene {
       return this.#close(writer, log);
     }
     const overlaps = random.chance(this.#rates.overlap);
-    if (!overlaps) this.#counts[rank] = (this.#counts[rank] ?? 0) + 1;
-    const [at, value] = [overlaps ? near : this.#lastOf(rank), ++this.#lastValue];
-    await writer.record({ object, kind: "put", at, value }, () => file.write(at * this.#recordBytes, this.#recordOf(value)));
+    const isBurst = this.#recordBytes === largeBytes && random.chance(0.05);
+    for (let count = isBurst ? burstCount : 1; count > 0; count--) {
+      if (!overlaps) this.#counts[rank] = (this.#counts[rank] ?? 0) + 1;
+      const [at, value] = [overlaps ? near : this.#lastOf(rank), ++this.#lastValue];
+      await writer.record({ object, kind: "put", at, value }, () => file.write(at * this.#recordBytes, this.#recordOf(value)));
+      if (isBurst && writer.mustSync) break;
+    }
     // This also shows the checker early which write has won.
-    return overlaps && random.chance(0.5) && this.#read(writer, file, at);
+    return overlaps && random.chance(0.5) && this.#read(writer, file, near);
   }
 
   async leave(writer: Writer): Promise<void> {
