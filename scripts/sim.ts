@@ -79,6 +79,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "swim mixedValue": 12,
   "tier collectBlobsOfOthers": 5,
   "tier trustUnansweredUploads": 15,
+  "writers kernelKeepsInodes": 120,
 };
 
 async function main({ values, asked }: Arguments): Promise<boolean> {
