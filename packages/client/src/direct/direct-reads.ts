@@ -8,7 +8,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { FuseReads } from "@cfs/native";
-import type { PlannedSegment } from "@cfs/session";
+import type { PlannedSegment, StoredPiece } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
 import { cutViews, FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
@@ -26,7 +26,7 @@ import { StrideAhead } from "./stride-ahead.ts";
 import type { FetchedSpans, Span } from "./stride-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "leaseLeftMs" | "welcomeCount">;
+  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "sharesWork" | "leaseLeftMs" | "welcomeCount">;
 }
 
 export class DirectReads implements DataReader {
@@ -126,12 +126,27 @@ export class DirectReads implements DataReader {
     return pieces && readPieces(this.#reading, pieces).catch(() => null);
   }
 
+  /** The plan of a window has the records of all ranks, so an even stride asks for its own. */
+  async #piecesOf(version: FileVersion, spans: readonly Span[]): Promise<(StoredPiece[] | null)[]> {
+    const { remote } = this.#parts;
+    const { offsetBytes: firstBytes, lengthBytes } = spans[0] as Span;
+    const stride = { strideBytes: (spans[1]?.offsetBytes ?? 0) - firstBytes, count: spans.length };
+    const isEven =
+      stride.strideBytes >= lengthBytes && spans.every(({ offsetBytes }, at) => offsetBytes === firstBytes + at * stride.strideBytes);
+    const own = isEven && remote.sharesWork ? await remote.fetchPlan(version.ino, firstBytes, lengthBytes, stride).catch(() => []) : [];
+    return Promise.all(
+      spans.map(
+        async ({ offsetBytes }, at) =>
+          piecesOf(own, at * lengthBytes, lengthBytes) ??
+          piecesOf((await this.#plans.use(version, offsetBytes, lengthBytes).plan) ?? [], offsetBytes % windowBytes, lengthBytes),
+      ),
+    );
+  }
+
   /** The serving node reads the spans that have no plan. */
   async #fetchSpans(version: FileVersion, spans: readonly Span[]): Promise<FetchedSpans> {
     const { remote } = this.#parts;
-    const windows = remote.hasOthers ? spans.map(({ offsetBytes, lengthBytes }) => this.#plans.use(version, offsetBytes, lengthBytes)) : [];
-    const plans = await Promise.all(windows.map(async ({ plan }) => plan));
-    const planned = spans.map(({ offsetBytes, lengthBytes }, at) => piecesOf(plans[at] ?? [], offsetBytes % windowBytes, lengthBytes));
+    const planned = remote.hasOthers ? await this.#piecesOf(version, spans) : spans.map(() => null);
     const [direct, ...served] = await Promise.all([
       readPieces(
         this.#reading,

@@ -24,7 +24,7 @@ export interface FetchedSpans {
 }
 
 export interface StrideAheadParts {
-  /** Does not reject. */
+  /** Gets one span or more, all of one length. Does not reject. */
   readonly fetch: (version: FileVersion, spans: readonly Span[]) => Promise<FetchedSpans>;
   readonly clock: Pick<Clock, "after">;
 }

@@ -18,7 +18,7 @@ import { decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
-import type { PlanPiece } from "../format/plan-format.ts";
+import type { PlanPiece, PlanStride } from "../format/plan-format.ts";
 import { quotaAccountsMax } from "../format/quota-format.ts";
 import type { QuotaRequest } from "../format/quota-format.ts";
 import {
@@ -166,8 +166,8 @@ export abstract class SessionQueries {
     return { lengthBytes: payload.length, parts: [payload], release: () => this.give(payload) };
   }
 
-  async fetchPlan(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<readonly PlanPiece[]> {
-    return decodePlan((await this.ask({ kind: "plan", ino, offsetBytes, lengthBytes })).body);
+  async fetchPlan(ino: InodeNumber, offsetBytes: number, lengthBytes: number, stride?: PlanStride): Promise<readonly PlanPiece[]> {
+    return decodePlan((await this.ask({ kind: "plan", ino, offsetBytes, lengthBytes, ...(stride && { stride }) })).body);
   }
 
   async allot(ino: InodeNumber, lengthBytes: number): Promise<Allotment> {

@@ -8,6 +8,7 @@
  *             | packed: stored bytes v, raw bytes v, raw offset v, codec 1 |
  *
  * The pieces follow each other without gaps, from the offset that the mount has asked for.
+ * A request may end with | stride v | count v |. Then they cover only so many records.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import { readList } from "@cfs/namespace";
@@ -47,6 +48,23 @@ export interface PackedPiece extends InSegment {
 export type StoredPiece = (InSegment & { readonly kind: "plain" }) | PackedPiece;
 /** Only the serving node can answer for a piece of the kind "server". */
 export type PlanPiece = StoredPiece | { readonly kind: "server"; readonly lengthBytes: number };
+
+/** The range of a request is the first of `count` records. Rules version 11. */
+export interface PlanStride {
+  readonly strideBytes: number;
+  readonly count: number;
+}
+
+const strideCountMax = 64;
+const strideBytesMax = 4 << 20;
+
+export function readPlanStride(reader: ByteReader, offsetBytes: number, lengthBytes: number): PlanStride {
+  const [strideBytes, count] = [reader.varint(), reader.varint()];
+  const isSmall = count <= strideCountMax && count * lengthBytes <= strideBytesMax;
+  if (isSmall && count > 0 && strideBytes >= lengthBytes && Number.isSafeInteger(offsetBytes + (count - 1) * strideBytes + lengthBytes))
+    return { strideBytes, count };
+  throw new CfsError("CORRUPT", `a plan for ${count} records of ${lengthBytes} bytes, every ${strideBytes} bytes, was asked for`);
+}
 
 const kinds = ["server", "plain", "packed"] as const;
 const shared = new ByteWriter(8192);

@@ -10,6 +10,8 @@ import { readFirstPagesRequest, writeFirstPagesRequest } from "./first-pages-for
 import type { FirstPagesRequest } from "./first-pages-format.ts";
 import { readLeases, readLock, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
+import { readPlanStride } from "./plan-format.ts";
+import type { PlanStride } from "./plan-format.ts";
 import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
 import type { QuotaRequest } from "./quota-format.ts";
 import { readSortedRequest, writeSortedRequest } from "./sorted-format.ts";
@@ -26,6 +28,7 @@ export interface PlanRequest {
   readonly ino: InodeNumber;
   readonly offsetBytes: number;
   readonly lengthBytes: number;
+  readonly stride?: PlanStride;
   /** The mount may read this file, but not every other one. */
   readonly isRestricted?: boolean;
 }
@@ -153,6 +156,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "plan":
     case "promised":
       writer.varint(request.ino).varint(request.offsetBytes).varint(request.lengthBytes);
+      if (request.kind === "plan" && request.stride !== undefined) writer.varint(request.stride.strideBytes).varint(request.stride.count);
       break;
     case "seek":
       writer.varint(request.ino).varint(request.offsetBytes).u8(request.whence);
@@ -194,11 +198,16 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
       writeLeases(writer, request.leases);
       break;
     case "lock":
-      writeLock(writer, request.lock);
-      break;
+      return void writeLock(writer, request.lock);
     default:
       unreachable(request, "request");
   }
+}
+
+function readRangeRequest(reader: ByteReader, kind: "read" | "plan" | "promised"): Request {
+  const range = { ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
+  if (kind !== "plan" || reader.remaining === 0) return { kind, ...range };
+  return { kind, ...range, stride: readPlanStride(reader, range.offsetBytes, range.lengthBytes) };
 }
 
 export function decodeRequest(reader: ByteReader, isInView = false): Request {
@@ -228,7 +237,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "read":
     case "plan":
     case "promised":
-      return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
+      return readRangeRequest(reader, kind);
     case "seek":
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
     case "allot":

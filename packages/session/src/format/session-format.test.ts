@@ -81,6 +81,7 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("read" as const), ino, offsetBytes: count, lengthBytes: count }),
   fc.record({ kind: fc.constant("seek" as const), ino, offsetBytes: count, whence: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ kind: fc.constant("stake" as const), ...staked, number: count, recordBytes: count, strideBytes: count, count }),
+  fc.record({ kind: fc.constant("plan" as const), ...staked, lengthBytes: fc.nat(9), stride: fc.constant({ strideBytes: 9, count: 64 }) }),
   fc.record({ kind: fc.constant("collect" as const), ...staked }),
   fc.record({ kind: fc.constant("unstake" as const), ino, number: count, writeCount: count }),
   fc.record({ kind: fc.constant("promised" as const), ino, offsetBytes: count, lengthBytes: count }),

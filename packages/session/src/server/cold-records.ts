@@ -54,8 +54,9 @@ export function loadForRequest(shards: Logs, request: Request, cut?: number): Lo
       return isColdAt(shards, request.parent) ? prefetchInodes(statesOf(shards), [request.parent], { cut }) : null;
     case "firstPages":
       return isColdAt(shards, request.parents[0]) ? prefetchInodes(statesOf(shards), request.parents, {}) : null;
-    case "read":
     case "plan":
+      return isColdAt(shards, request.ino) ? loadPlanned(shards, request, cut) : null;
+    case "read":
     case "seek":
       return isColdAt(shards, request.ino) ? prefetchContent(statesOf(shards), { lengthBytes: 1, ...request }, { cut }) : null;
     case "blockNames":
@@ -71,4 +72,12 @@ function loadBlocks(shards: Logs, { files }: Request & { readonly kind: "blockNa
     return prefetchContent(statesOf(shards), range, { cut }) ?? [];
   });
   return waits.length === 0 ? null : Promise.all(waits);
+}
+
+function loadPlanned(shards: Logs, request: Request & { readonly kind: "plan" }, cut?: number): Loading {
+  const { strideBytes = 0, count = 1 } = request.stride ?? {};
+  const loads = Array.from({ length: count }, (_, at) =>
+    prefetchContent(statesOf(shards), { ...request, offsetBytes: request.offsetBytes + at * strideBytes }, { cut }),
+  ).filter((load) => load !== null);
+  return loads.length === 0 ? null : Promise.all(loads);
 }

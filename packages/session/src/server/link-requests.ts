@@ -51,8 +51,9 @@ export class LinkRequests {
   #order(message: RequestMessage, isHeldBack: boolean): void {
     const { request } = message;
     if (!isHeldBack && this.#handler.needsNoOrder(request, this.#link.clientId)) return this.#answer(message);
+    if (request.kind === "seek" || (request.kind === "plan" && request.stride !== undefined))
+      return this.#queue.read({ ...request, lengthBytes: Infinity }, () => this.#answer(message));
     if (request.kind === "read" || request.kind === "plan") return this.#queue.read(request, () => this.#answer(message));
-    if (request.kind === "seek") return this.#queue.read({ ...request, lengthBytes: Infinity }, () => this.#answer(message));
     // A listing need not show the newest access times (vfs: fetcher.ts).
     return this.#queue.request(() => this.#answer(message), request.kind === "directory");
   }

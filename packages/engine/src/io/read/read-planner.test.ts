@@ -26,4 +26,11 @@ test("it gets the segments of several writers of one file, which reach far", asy
   for (const rank of [0, 1]) await bed.write(...[0, 2, 70].map((at) => ({ ino, offsetBytes: (at + rank) * lengthBytes, lengthBytes })));
   const plan = planner.plan({ ino, offsetBytes: 0, lengthBytes: 4 * lengthBytes, isRestricted: true });
   expect(plan.map(({ kind }) => kind)).toEqual(["plain", "plain", "plain", "plain"]);
+  const stride = { strideBytes: 2 * lengthBytes, count: 2 };
+  const bytesOf = (isRestricted: boolean): number =>
+    planner
+      .plan({ ino, offsetBytes: 0, lengthBytes, isRestricted, stride })
+      .reduce((sum, piece) => sum + (piece.kind === "server" ? 0 : piece.lengthBytes), 0);
+  await bed.punch(ino, 70 * lengthBytes, 10);
+  expect([bytesOf(false), bytesOf(true)]).toEqual([2 * lengthBytes, 0]);
 });

@@ -32,6 +32,8 @@ const planBytesMax = 16 << 20;
 const segmentsMax = 128;
 const piecesMax = 1_024;
 const writersMax = 16;
+/** In a segment that a mount has packed. */
+const segmentRecordsMax = 32;
 const noTicket = new Uint8Array(0);
 
 export class ReadPlanner {
@@ -41,24 +43,27 @@ export class ReadPlanner {
     this.#parts = parts;
   }
 
-  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted }: PlanRequest): PlanPiece[] {
+  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted, stride }: PlanRequest): PlanPiece[] {
     const { shards } = this.#parts;
     const { state } = shards.ofInode(ino);
     const inode = state.inode(ino);
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     if (!inode.hasExtents) return [];
     const planBytes = Math.min(wantedBytes, planBytesMax);
-    const located = locate(state.content, inode, offsetBytes, planBytes);
+    const locateAround = (marginBytes: number): ReturnType<typeof locate> => {
+      if (stride === undefined) return locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
+      const moreCount = Math.min(segmentRecordsMax, Math.ceil(marginBytes / Math.max(1, planBytes)));
+      const offsets = Array.from({ length: stride.count + 2 * moreCount }, (_, at) => offsetBytes + (at - moreCount) * stride.strideBytes);
+      return offsets.flatMap((at) => (at < 0 ? [] : locate(state.content, inode, at, planBytes)));
+    };
+    const located = locateAround(0);
     const marginBytesMin = segmentRawBytesMax * (isRestricted === true ? writerCountOf(located) : 1);
     // A segment of a sequential write can reach beyond both ends of the range, by its own length.
     let covered = { marginBytes: 0, bytes: new Map<SegmentId, number[]>() };
     const isOnlyOfFile = ({ id, chunks }: Segment): boolean => {
       const lengthBytes = chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
       const marginBytes = Math.max(marginBytesMin, lengthBytes);
-      if (marginBytes > covered.marginBytes) {
-        const around = locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
-        covered = { marginBytes, bytes: coveredBytes(around) };
-      }
+      if (marginBytes > covered.marginBytes) covered = { marginBytes, bytes: coveredBytes(locateAround(marginBytes)) };
       return chunks.every(({ rawBytes }, at) => covered.bytes.get(id)?.[at] === rawBytes);
     };
     const planned = new Map<SegmentId, PlannedSegment | null>();
