@@ -192,12 +192,13 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   sync(handle: number, _dataOnly: boolean): Awaitable<void> {
     const file = this.openFiles.files.get(handle);
     this.load.counting?.onFile(file.caller, file.ino);
-    return this.openFiles.sync(file);
+    return this.staked.sync(file.ino, this.openFiles.sync(file));
   }
 
   release(handle: number): Awaitable<void> {
     const file = this.openFiles.release(handle);
     if (file !== null && !this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
+    if (file !== null && !this.references.isOpen(file.ino)) this.stakes.closed(file.ino);
     return file === null ? undefined : this.locks.release(file);
   }
 
@@ -325,7 +326,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   whenDurable(scope?: DurableScope): Awaitable<void> {
-    return this.openFiles.whenDurable(scope);
+    const own = this.openFiles.whenDurable(scope);
+    return typeof scope === "number" ? this.staked.sync(scope, own) : own;
   }
 
   async syncAll(): Promise<void> {

@@ -75,6 +75,7 @@ export abstract class VfsAssembly {
   protected readonly entries: Entries;
   readonly leases: Leases;
   protected readonly stakes: Stakes;
+  protected readonly staked: StakedContent;
   protected readonly forgetting: SlotForgettingParts;
   protected readonly shares: DirectoryShares;
   protected readonly locks: FileLocks;
@@ -111,7 +112,8 @@ export abstract class VfsAssembly {
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
-    const staked = new StakedContent({ stakes, remote, commands, runs, space, quotas, clock, invalidate: tell }, options);
+    const forStakes = { stakes, remote, state, attempts, commands, runs, space, quotas, clock, invalidate: tell };
+    const staked = (this.staked = new StakedContent(forStakes, options));
     const content = new FileContent(
       { ...parts, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,
@@ -150,6 +152,7 @@ export abstract class VfsAssembly {
   #listenToParts(seals: Seals, logger: Logger): void {
     this.references.onClosed = (ino) => this.remote.closed(ino);
     this.references.inherit();
+    this.stakes.inherit(this.entries.openForWriting);
     this.durability.onWait = () => this.remote.hurry();
     this.lazyAtimes.onDue = () => {
       this.content

@@ -70,6 +70,7 @@ export class StakeTable {
   readonly #files: Map<LeaseKey, StakedFile> = new Map();
   readonly #bySession: Map<ClientId, Map<number, Stake>> = new Map();
   readonly #recalled: Set<Stake> = new Set();
+  readonly #met: WeakMap<StakeAsk, Stake[]> = new WeakMap();
   readonly #rests = new StakeRests();
   /** Of files without stakes. A stand-in counts as another writer for all. */
   readonly #lastWriters = new RecentMap<InodeNumber, { readonly session: ClientId; readonly atMs: number }>(lastWritersMax);
@@ -171,16 +172,43 @@ export class StakeTable {
     const countMax = 2 * this.#rangeCount < rangesMax ? stakeRangesMax : stakeRangesMin;
     if (own !== undefined && (own.recall !== null || own.file !== file || file.ranges.countOf(own) >= countMax)) return { kind: "ended" };
     if (file.lease !== "held") return null;
-    const owners = file.ranges.ownersIn(request.offsetBytes, request.offsetBytes + request.lengthBytes);
-    // A read waits for the commands of its own session anyway.
-    const inTheWay = owners.filter((stake) => (request.kind === "stake" ? stake !== own : stake.session !== session));
-    for (const stake of inTheWay) this.#recall(stake, session);
-    if (inTheWay.length > 0) return null;
+    const freeEndBytes = request.kind === "stake" ? this.#clearWay(file, ask, own) : this.#collect(file, ask) ? Infinity : 0;
+    if (freeEndBytes < request.offsetBytes + request.lengthBytes) return null;
     const inode = ask.look();
     if (inode.kind === "refused") return inode;
     if (request.kind === "collect") return { kind: "granted", count: 0, inode };
     if (this.#rangeCount >= rangesMax || (own === undefined && this.countOf(session) >= sessionStakesMax)) return refusedForLong;
-    return { kind: "granted", count: this.#grant(own ?? this.#begin(file, session, request.number), request), inode };
+    return { kind: "granted", count: this.#grant(own ?? this.#begin(file, session, request.number), request, freeEndBytes), inode };
+  }
+
+  /** Returns up to where the request may get bytes. It passes no earlier request. */
+  #clearWay(file: StakedFile, ask: StakeAsk, own: Stake | undefined): number {
+    const { offsetBytes, lengthBytes } = ask.request;
+    const inTheWay = file.ranges.ownersIn(offsetBytes, offsetBytes + lengthBytes).filter((stake) => stake !== own);
+    for (const stake of inTheWay) this.#recall(stake, ask.session);
+    if (inTheWay.length > 0) return 0;
+    let endBytes = Number.MAX_SAFE_INTEGER;
+    for (const { request } of file.waiting) {
+      if (request === ask.request) break;
+      if (request.kind === "stake" && request.offsetBytes + request.lengthBytes > offsetBytes)
+        endBytes = Math.min(endBytes, request.offsetBytes);
+    }
+    return endBytes;
+  }
+
+  /** True when the stakes have ended that the request has met. Newer ones have newer writes. */
+  #collect(file: StakedFile, ask: StakeAsk): boolean {
+    const { offsetBytes, lengthBytes } = ask.request;
+    let met = this.#met.get(ask);
+    if (met === undefined) {
+      const owners =
+        lengthBytes === Number.MAX_SAFE_INTEGER ? [...file.stakes] : file.ranges.ownersIn(offsetBytes, offsetBytes + lengthBytes);
+      // The mount waits for its own commands anyway.
+      this.#met.set(ask, (met = owners.filter(({ session }) => session !== ask.session)));
+      for (const stake of met) this.#recall(stake, ask.session);
+    }
+    while (met.length > 0 && !file.stakes.has(met.at(-1) as Stake)) met.pop();
+    return met.length === 0;
   }
 
   #begin(file: StakedFile, session: ClientId, number: number): Stake {
@@ -191,13 +219,17 @@ export class StakeTable {
   }
 
   /** Returns how many records of the forecast were free. Nobody is recalled for a forecast. */
-  #grant(stake: Stake, { offsetBytes, lengthBytes, recordBytes, strideBytes, count }: StakeRequest & { readonly kind: "stake" }): number {
+  #grant(
+    stake: Stake,
+    { offsetBytes, lengthBytes, recordBytes, strideBytes, count }: StakeRequest & { readonly kind: "stake" },
+    freeEndBytes: number,
+  ): number {
     const { ranges } = stake.file;
     const [before, countMax] = [ranges.countOf(stake), recordBytes === 0 ? 0 : Math.min(count, forecastRecordsMax)];
     ranges.tryAdd(stake, offsetBytes, offsetBytes + lengthBytes);
     let grantedCount = 0;
     for (let at = offsetBytes; grantedCount < countMax; at += strideBytes, grantedCount++)
-      if (!Number.isSafeInteger(at + recordBytes) || !ranges.tryAdd(stake, at, at + recordBytes)) break;
+      if (at + recordBytes > freeEndBytes || !ranges.tryAdd(stake, at, at + recordBytes)) break;
     this.#rangeCount += ranges.countOf(stake) - before;
     stake.file.stakedMs = this.#leases.nowMs();
     return grantedCount;

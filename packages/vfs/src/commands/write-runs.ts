@@ -46,15 +46,19 @@ export class WriteRuns {
     this.#parts = parts;
   }
 
-  /** Applies a write with a payload, inside a step. `data` is borrowed. */
-  apply(command: Write, data: Uint8Array, staked?: Staked): void {
+  /** Applies a write with a payload, inside a step. `data` is borrowed. True: it joined a run. */
+  apply(command: Write, data: Uint8Array, staked?: Staked): boolean {
     const { remote, commands } = this.#parts;
     const open = remote.openWrite;
     const run = open === undefined ? null : this.#continued(command);
-    if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0, staked);
+    if (run === null || open?.takes(data.length, command.time) !== true) {
+      this.#begin(command, data, run?.lengthBytes ?? 0, staked);
+      return false;
+    }
     commands.applyJoined(command, run.lengthBytes + data.length);
     run.lengthBytes += data.length;
     open.append(data, command.time);
+    return true;
   }
 
   /**

@@ -8,6 +8,8 @@ import { waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { fileSizeMax, touchShared } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
+import type { PartialState } from "../cache/partial-state.ts";
+import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
@@ -21,6 +23,8 @@ export interface StakedContentParts {
   readonly stakes: Stakes;
   readonly remote: Pick<Remote, "read">;
   readonly commands: Pick<CommandRunner, "now">;
+  readonly state: Pick<PartialState, "inode">;
+  readonly attempts: Attempts;
   readonly runs: WriteRuns;
   readonly space: SpaceGate;
   readonly quotas: QuotaGate;
@@ -35,6 +39,7 @@ const plain = { type: "write", source: { kind: "payload" }, setTimes: true, kill
 export class StakedContent {
   readonly #parts: StakedContentParts;
   readonly #pageBytes: number;
+  #beforeRun = { ctimeSec: 0, ctimeNsec: 0 };
 
   constructor(parts: StakedContentParts, { pageBytes }: { readonly pageBytes: number }) {
     this.#parts = parts;
@@ -51,12 +56,23 @@ export class StakedContent {
     space.check(data.length, question, range);
     const charge = quotas.checkContent(inode, data.length, { ...range, question });
     const command: Write = { ...plain, ...range, caller: options.caller ?? file.caller, time: commands.now() };
-    runs.apply(command, data, { inode, missingBytes: stakes.noteWrite(file, offsetBytes, data.length) });
+    const isJoined = runs.apply(command, data, { inode, missingBytes: stakes.noteWrite(file, offsetBytes, data.length) });
     charge?.();
     // The next write has this as its basis, in case that it comes late.
     inode.sizeBytes = Math.max(inode.sizeBytes, offsetBytes + data.length);
+    // The server sets the times once for a whole run.
+    if (isJoined) Object.assign(inode, this.#beforeRun);
+    else this.#beforeRun = { ctimeSec: inode.ctimeSec, ctimeNsec: inode.ctimeNsec };
     touchShared(inode, command);
     return true;
+  }
+
+  /** One rank may sync a header that describes the records of all. `own` waits for its commands. */
+  sync(ino: InodeNumber, own: Awaitable<void>): Awaitable<void> {
+    const { stakes, attempts, state } = this.#parts;
+    if (!stakes.mayLackWrites(ino)) return own;
+    const others = stakes.collectAll(ino).then((isThere) => (isThere ? undefined : attempts.run(() => void state.inode(ino))));
+    return Promise.all([own, others]).then(() => undefined);
   }
 
   /** After a write through the page cache. The kernel keeps only pages that it has filled whole. */

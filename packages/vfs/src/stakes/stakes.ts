@@ -63,6 +63,8 @@ export class Stakes {
   readonly #habits = new RecentMap<InodeNumber, Habits>(habitsMax);
   /** Each program of a machine has its own stride. */
   readonly #patterns: WeakMap<FileHandle, WritePattern> = new WeakMap();
+  /** Open files that this mount has used without a lease, and so beside open writes. */
+  readonly #uncollected: Set<InodeNumber> = new Set();
   #lastNumber = 0;
 
   constructor(parts: StakesParts) {
@@ -96,6 +98,7 @@ export class Stakes {
     const { leases } = this.#parts;
     const { ino } = file;
     if (leases.tenureOf(ino) !== undefined) {
+      if (this.#uncollected.size > 0) this.#uncollected.delete(ino);
       if (leases.isContested(ino) && this.#mayAsk(ino, offsetBytes + lengthBytes)) this.#giveTurnUp(ino);
       return null;
     }
@@ -119,6 +122,7 @@ export class Stakes {
   noteWrite(file: FileHandle, offsetBytes: number, lengthBytes: number): number {
     const [stake, pattern] = [this.#stakes.get(file.ino) as Stake, this.#patternOf(file)];
     stake.writeCount++;
+    this.#uncollected.add(file.ino);
     stake.wroteMs = this.#parts.clock.monotonicMs();
     pattern.note(offsetBytes, lengthBytes);
     return pattern.missingBytes;
@@ -183,8 +187,29 @@ export class Stakes {
     if (isOwn && this.#parts.clock.monotonicMs() < stake.wroteMs + quietMs) return true;
     const answer = await this.#ask({ kind: "collect", ino, offsetBytes, lengthBytes });
     if (answer.kind !== "granted") return false;
+    this.#uncollected.add(ino);
     this.#parts.leases.contest(ino);
     return endBytes <= Math.max(answer.inode.sizeBytes, this.inodeOf(ino)?.sizeBytes ?? 0);
+  }
+
+  /** The server may lack writes of others that came before a call of this mount. */
+  mayLackWrites(ino: InodeNumber): boolean {
+    return this.#uncollected.has(ino) && !this.#parts.leases.isHeld(ino);
+  }
+
+  /** False if that needs the lease. */
+  async collectAll(ino: InodeNumber): Promise<boolean> {
+    return (await this.#ask({ kind: "collect", ino, offsetBytes: 0, lengthBytes: Number.MAX_SAFE_INTEGER })).kind === "granted";
+  }
+
+  /** The last process of this mount may have had stakes in these open files. */
+  inherit(inos: readonly InodeNumber[]): void {
+    if (this.#parts.remote.sharesWork === true) for (const ino of inos) this.#uncollected.add(ino);
+  }
+
+  /** The next open takes the lease. */
+  closed(ino: InodeNumber): void {
+    this.#uncollected.delete(ino);
   }
 
   /** The server answers all requests of a recalled stake at once. */

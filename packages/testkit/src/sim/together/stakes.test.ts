@@ -141,7 +141,7 @@ test("the file has the time of the last write, whichever arrives last", async ()
     await scene.bed.kernel(1).caches.link.pass(50_000);
     await scene.bed.kernel(1).writeFile("stamp", Buffer.alloc(0));
     await scene.write(1, scene.sizeBytes, 5_000);
-    await scene.file(1).sync();
+    await scene.bed.kernel(1).syncAll();
     const shell = new PathShell(scene.bed.kernel(2).mounted.vfs);
     const [{ mtime }, { mtime: before }] = [await shell.stat(scene.path), await shell.stat("stamp")];
     expect((mtime.sec - before.sec) * 1e9 + mtime.nsec - before.nsec).toBeGreaterThanOrEqual(0);
@@ -164,16 +164,47 @@ test("the late write of a silent mount spares a newer one, and is reported", asy
   });
 });
 
+test("an fsync covers the earlier writes of other mounts", async () => {
+  const scene = await Scene.open(await WaitBed.open());
+  const counts = (): number[] => scene.bed.kernels.map(({ mounted }) => mounted.session.undurableCount);
+  await scene.bed.run(() => scene.stripes(5_000, 1));
+  expect(counts()).not.toContain(0);
+  await scene.bed.run(() =>
+    scene
+      .file(3)
+      .sync()
+      .then(() => scene.bed.kernel(3).caches.link.pass(1_000)),
+  );
+  expect(counts()).toEqual([0, 0, 0, 0]);
+});
+
+test("late writes that have joined runs do not conflict with each other", async () => {
+  const scene = await Scene.open(await WaitBed.open({ keepsSessions: false }));
+  const [{ wires }, { vfs, node }] = [scene.bed.cluster, scene.bed.kernel(1).mounted];
+  await scene.bed.run(async () => {
+    const handle = await new PathShell(vfs).open(scene.path);
+    await scene.write(2, 50_000, 10);
+    await scene.bed.kernel(2).syncAll();
+    await scene.write(1, 100_000, 4_000);
+    await scene.file(1).sync();
+    wires.partition((one, other) => one === node.process.id || other === node.process.id);
+    for (const at of [0, 1, 2, 3, 9]) await vfs.write(handle, 100_000 + at, Buffer.alloc(1), { killSetId: false, fromPageCache: false });
+    await scene.file(2).stat();
+    wires.partition(() => false);
+    await expect(scene.file(1).sync()).resolves.toBeUndefined();
+  });
+});
+
 /** Each meets open writes of all mounts. The last two pages are of mount 3. */
 const meetings: Record<string, (scene: Scene, last: number) => Promise<unknown>> = {
   overwrite: async (scene, last) => {
     await scene.write(1, last, 8_192);
-    await scene.file(1).sync();
+    await scene.bed.kernel(1).syncAll();
     await scene.check(3, Math.ceil(last / 4_096) * 4_096, 4_096);
   },
   read: async (scene, last) => {
     await scene.write(1, scene.sizeBytes, 100);
-    await scene.file(1).sync();
+    await scene.bed.kernel(1).syncAll();
     await scene.check(1, last, 8_192);
   },
   append: (scene) => scene.bed.kernel(1).withFile(scene.path, "a", (file) => scene.write(1, scene.sizeBytes, 100, file)),
