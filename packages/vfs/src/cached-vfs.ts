@@ -270,7 +270,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   syncDirectory(handle: number): Awaitable<void> {
-    return this.openFiles.sync(this.openFiles.directories.get(handle));
+    return this.openFiles.syncDirectory(this.openFiles.directories.get(handle));
   }
 
   withdraw(change: Promise<unknown>): void {

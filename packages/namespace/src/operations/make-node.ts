@@ -18,6 +18,7 @@ import { recountXattrs } from "../quotas/charges.ts";
 import { newInode, type NewInode, noNames } from "../state/new-inode.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+import { touchContent, touchShared } from "./write.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
 export const linkCountMax = 0x7fff_ffff;
@@ -34,19 +35,10 @@ export function addInode(state: State, node: NewInode, time: Moment, xattrNames?
   return inode;
 }
 
-/** A change that a later one has passed must neither turn the times back, nor leave them equal. */
-function notBefore({ ctimeSec: sec, ctimeNsec: nsec }: Inode, time: Moment): Moment {
-  if (time.sec > sec || (time.sec === sec && time.nsec > nsec) || sec >= Number.MAX_SAFE_INTEGER) return time;
-  return nsec < 999_999_999 ? { sec, nsec: nsec + 1 } : { sec: sec + 1, nsec: 0 };
-}
-
 /** The directory's names have changed. */
 export function touchDirectory(directory: Inode, change: NameChange): void {
-  const time = change.isConcurrent === true ? notBefore(directory, change.time) : change.time;
-  directory.mtimeSec = time.sec;
-  directory.mtimeNsec = time.nsec;
-  directory.ctimeSec = time.sec;
-  directory.ctimeNsec = time.nsec;
+  if (change.isConcurrent === true) touchShared(directory, change);
+  else touchContent(directory, change);
 }
 
 /**

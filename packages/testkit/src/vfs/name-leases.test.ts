@@ -84,6 +84,19 @@ test("a check of a path and other names wait for no other mount, and the kernel 
     one.remote.resume();
   }));
 
+test("an fsync of a directory that was opened before covers the names of other mounts", () =>
+  sharing(async (directory, one, other) => {
+    const { handle } = await other.vfs.openDirectory(directory, 0, root);
+    await meet(directory, one, other);
+    await one.vfs.syncAll();
+    const durableSeq = one.server.durableSeqOf(one.remote.clientId);
+    await makeUnsent(one, directory, "part");
+    await other.make("manifest", newFile, directory);
+    expect(one.server.durableSeqOf(one.remote.clientId)).toBe(durableSeq);
+    await other.vfs.syncDirectory(handle);
+    expect(one.server.durableSeqOf(one.remote.clientId)).toBeGreaterThan(durableSeq);
+  }));
+
 test("new rights count at once for a name that a mount has leased before", () =>
   sharing(async (directory, one, other) => {
     await codeOf(() => one.lookup("new", directory));
@@ -113,7 +126,7 @@ test("a change that arrives after a later one does not turn the times back", () 
     await makeUnsent(one, directory, "early");
     one.clock.advance(10);
     const { birth } = await other.attributes(await other.make("late", newFile, directory));
-    const time = { sec: birth.sec, nsec: birth.nsec + 1 };
+    const time = { sec: birth.sec, nsec: birth.nsec + 1_000 };
     expect(await other.attributes(directory)).toMatchObject({ mtime: time, ctime: time });
   }));
 

@@ -167,7 +167,6 @@ export class OpenFiles {
     });
   }
 
-  /** It collects the changes of other mounts, because an fsync of the handle must cover them. */
   openDirectory(ino: InodeNumber, caller: Caller): Awaitable<OpenFile> {
     return this.#attempts.run(() => {
       const inode = this.#tree.inodeOf(ino);
@@ -213,6 +212,15 @@ export class OpenFiles {
   sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
     const sent = this.#content.sendAtimeOf(handle.ino);
     return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
+  }
+
+  /** Other mounts may have names on their way, on which those of this one rely. */
+  syncDirectory(directory: DirectoryHandle): Awaitable<void> {
+    const { ino } = directory;
+    const isCollected = (): boolean => this.#leases.isHeld(ino) || this.#remote.dark?.has(ino) === true;
+    if (isCollected()) return this.sync(directory);
+    const collecting = this.#attempts.run(() => (isCollected() ? null : this.#state.inode(ino)));
+    return Promise.resolve(collecting).then(() => this.sync(directory));
   }
 
   /** See `Vfs.whenDurable`. */

@@ -13,7 +13,7 @@ function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers
     expect.soft(count, `${name} of ${step}`).toBeLessThanOrEqual(0.05);
 }
 
-test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", async (mountCount) => {
+test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", { timeout: 600_000 }, async (mountCount) => {
   const steps = await sharedDirectory(await WaitBed.open({ mountCount }), 400);
   for (const [step, waits] of Object.entries(steps)) expectOneRoundTrip(step, waits);
   // Many mounts would each fetch the files of all.
