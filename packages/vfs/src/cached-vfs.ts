@@ -173,6 +173,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const unlocked = this.locks.flush(file, lockOwner);
     // A reader has lost no write, and its fsync reports those of others.
     if (!canWrite(file)) return unlocked;
+    this.openFiles.noteClose(file);
     if (unlocked instanceof Promise) return unlocked.then(() => this.openFiles.report(file));
     this.openFiles.report(file);
   }

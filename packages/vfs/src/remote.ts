@@ -187,6 +187,7 @@ export interface Remote extends Partial<QuotaRemote> {
    * Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes. The
    * views are given, and `release` hands them back.
    * `buffer` begins with the payload of a write and is longer, so the write may become `openWrite`.
+   * The command takes effect only when all up to `afterSeq` are durable or parked.
    */
   submit(
     seq: number,
@@ -196,6 +197,7 @@ export interface Remote extends Partial<QuotaRemote> {
     crossing?: Crossed,
     buffer?: Uint8Array,
     basis?: Basis,
+    afterSeq?: number,
   ): void;
   /** For a report; null if the server does not find it, or keeps it secret. */
   fetchPath?(ino: InodeNumber): Promise<string | null>;

@@ -49,6 +49,7 @@ export class CommandStream {
     crossing: Crossed,
     buffer: Uint8Array | undefined,
     basis: Basis | null,
+    afterSeq: number,
   ): void {
     this.openWrite?.end();
     const frame = commandFrame(seq, command, payload);
@@ -57,7 +58,7 @@ export class CommandStream {
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const slot = homeShardOf(command, shardKeyCount);
     const [isCrossing, shards] = [crossing !== false, typeof crossing === "boolean" ? undefined : crossing];
-    const unsettled = { seq, kept, frame, release, slot, isCrossing, shards, spaceBytes, basis, fate: fates.plain };
+    const unsettled = { seq, kept, frame, release, slot, isCrossing, shards, afterSeq, spaceBytes, basis, fate: fates.plain };
     this.unsettled.add(unsettled, command);
     if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
       return this.#send(unsettled, command);

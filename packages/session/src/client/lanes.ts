@@ -217,12 +217,19 @@ export class Lanes {
     if (this.#isHolding) return false;
     const [lane, crossing] = [this.#laneOf(item), this.#crossing];
     const { order, command } = item;
-    if (!isBehind(lane, crossing)) return false;
+    if (!isBehind(lane, crossing) || this.#isAnyOpenUpTo(command?.afterSeq ?? 0)) return false;
     if (order !== "all" && command !== undefined) return isBehind(lane, this.#lastUses.get(this.shardOf(command.slot)));
     if (order !== "all") return this.list.every((other) => other === lane || other.durableSeq >= other.crossingSeq);
     if (lane === null || this.#aside.length > 0 || this.list.some((other) => other !== lane && other.openCloses.length > 0)) return false;
     if (command?.shards !== undefined) return command.shards.every((shard) => isBehind(lane, this.#lastUses.get(shard)));
     return this.list.every((other) => other === lane || other.durableSeq >= other.sentSeq);
+  }
+
+  /** The own lane counts too: two shards of one server lose their last entries independently. */
+  #isAnyOpenUpTo(seq: number): boolean {
+    if (seq === 0) return false;
+    const isEarlier = (item?: Ordered): boolean => (item?.command?.seq ?? Infinity) <= seq;
+    return this.#aside.some(isEarlier) || this.list.some(({ durableSeq, underWay }) => durableSeq < seq && isEarlier(underWay.first));
   }
 
   #noteUses(lane: Lane, { seq, slot, isCrossing, shards }: UnsettledCommand): void {

@@ -396,12 +396,13 @@ export class SessionClient extends ClusterFacts implements Remote {
     crossing: Crossed = true,
     buffer?: Uint8Array,
     basis: Basis | null = null,
+    afterSeq = 0,
   ): void {
     if (this.state.kind === "closed") {
       release?.();
       throw this.#closedBy;
     }
-    this.#stream.submit(seq, command, payload, release, crossing, buffer, basis);
+    this.#stream.submit(seq, command, payload, release, crossing, buffer, basis, afterSeq);
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {

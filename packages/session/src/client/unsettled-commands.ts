@@ -32,6 +32,8 @@ export interface UnsettledCommand {
   readonly isCrossing: boolean;
   /** Of a crossing command that depends on no other shard than these. */
   readonly shards?: readonly number[] | undefined;
+  /** It leaves when all commands up to this one are durable or parked. */
+  readonly afterSeq?: number;
   /** The free space that it may take. */
   spaceBytes: number;
   /** Frees the memory of its payload. The command that replaces it takes this over. */

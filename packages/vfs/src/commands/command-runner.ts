@@ -17,6 +17,7 @@ import type { Basis, GrowingBasis } from "../outages/basis.ts";
 import type { Remote } from "../remote.ts";
 import type { Awaitable } from "../vfs.ts";
 import type { Attempts } from "./attempts.ts";
+import { CrashOrder } from "./crash-order.ts";
 import type { Durability } from "./durability.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
 import { quickError, quickErrorOf } from "./quick-error.ts";
@@ -60,6 +61,9 @@ export class CommandRunner {
   readonly #isReadOnly: boolean;
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
   readonly #uses: ShardUses;
+  readonly order: CrashOrder;
+  /** What the last transaction has waited for. The others of its chain share that wait. */
+  #awaitedSeq = 0;
   /** The home shard of the command that runs, and all its shards once it has used another one. */
   #home = 0;
   #shards: number[] | null = null;
@@ -78,6 +82,7 @@ export class CommandRunner {
     this.#state = parts.state;
     this.#durability = parts.durability;
     this.#uses = new ShardUses(parts.durability, parts.remote.placement.shardCount);
+    this.order = new CrashOrder(parts.durability, this.#uses, parts.remote.placement.shardCount);
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
     this.#handOver = parts.handOver;
@@ -279,22 +284,27 @@ export class CommandRunner {
     if (shards !== null && payload === null && this.#remote.hasChains === true)
       return this.#submitCrossing(command, shards, spaceBytes, basis);
     const burden = payload === null ? (shards === null ? "none" : "crossing") : "payload";
+    const afterSeq = this.order.next(command, this.#home, shards, basis);
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
     this.#uses.note(seq, this.#home, this.#home);
-    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, shards !== null, payload?.buffer, basis);
+    const parts = payload?.parts ?? noPayload;
+    this.#remote.submit(seq, command, parts, payload?.release ?? null, shards !== null, payload?.buffer, basis, afterSeq);
   }
 
   #submitCrossing(command: ClientCommand, shards: readonly number[], spaceBytes: number, basis?: Basis): void {
     const mayChoose = command.type === "unlink" || command.type === "rename" || (command.type === "link" && command.restores === undefined);
     // Only the home shard takes no locks, for which the others in a shared directory would wait.
     const home = mayChoose && !this.#state.isShared(command.parent) ? this.#uses.bestHome(shards) : this.#home;
-    const seq = this.#durability.submit(0, spaceBytes, false, this.#uses.isChained(home, shards) ? "chained" : "crossing");
+    const afterSeq = this.order.next(command, home, shards, basis);
+    const isChained = afterSeq <= this.#awaitedSeq && this.#uses.isChained(home, shards);
+    this.#awaitedSeq = afterSeq;
+    const seq = this.#durability.submit(0, spaceBytes, false, isChained ? "chained" : "crossing");
     for (const shard of shards) this.#uses.note(seq, home, shard);
     // A tree that was written aside can lie in any shards, so its rename waits for all of them.
     const isDirectory = (ino: InodeNumber | 0 = 0): boolean => ino !== 0 && this.#state.peekInode(ino)?.inode?.kind === "directory";
     const movesTree = command.type === "rename" && (isDirectory(basis?.named) || isDirectory(basis?.replaced));
     const sent = mayChoose && home !== this.#home ? { ...command, via: home } : command;
-    this.#remote.submit(seq, sent, noPayload, null, movesTree || shards, undefined, basis);
+    this.#remote.submit(seq, sent, noPayload, null, movesTree || shards, undefined, basis, afterSeq);
   }
 
   #finish<T>(result: T): T {

@@ -19,10 +19,16 @@ export class ShardUses {
     this.#homes = new Array<number>(shardCount).fill(0);
   }
 
-  /** 0 if that command is durable, or was of a lost session. */
+  /** The last command that has used the shard. A higher number is of a lost session. */
+  lastSeq(shard: number): number {
+    const seq = this.#seqs[shard] ?? 0;
+    return seq <= this.#durability.lastSeq ? seq : 0;
+  }
+
+  /** 0 if that command is durable. */
   #openSeq(shard: number): number {
-    const [seq, { lastSeq, durableSeq }] = [this.#seqs[shard] ?? 0, this.#durability];
-    return seq > durableSeq && seq <= lastSeq ? seq : 0;
+    const seq = this.lastSeq(shard);
+    return seq > this.#durability.durableSeq ? seq : 0;
   }
 
   /** The first of `shards`, unless another one is better. */

@@ -88,6 +88,8 @@ export class OpenFiles {
   readonly #remote: OpenFilesParts["remote"];
   readonly #uses: UseReports;
   readonly #spread: SpreadFiles;
+  /** The handles that began with an empty file, and its directory. A recall drops the hint. */
+  readonly #fillers: Map<number, InodeNumber | 0> = new Map();
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors;
   #lastHandle = 0;
@@ -156,6 +158,7 @@ export class OpenFiles {
       }
       const file = this.#handleOf(inode, flags & ~openTruncate, caller);
       this.#spread.created(file.handle);
+      this.#fillers.set(file.handle, parent);
       return this.#created(inode, file);
     });
   }
@@ -185,10 +188,18 @@ export class OpenFiles {
     });
   }
 
+  /** Of a writer. close(2) waits only for the flush, and not every caller sends one. */
+  noteClose({ handle, ino }: FileHandle): void {
+    const directory = this.#fillers.get(handle);
+    this.#commands.order.closed(ino, this.#state.peekInode(ino)?.parent || (directory ?? 0), directory !== undefined);
+  }
+
   /** Null when it was not open. */
   release(handle: number): FileHandle | null {
     const file = this.files.close(handle);
     if (file === null) return null;
+    if (canWrite(file)) this.noteClose(file);
+    this.#fillers.delete(handle);
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
@@ -229,7 +240,8 @@ export class OpenFiles {
   }
 
   #whenDurable(scope?: DurableScope): Promise<void> {
-    if (typeof scope === "number") return this.#durability.whenDurable(needsOf(this.#state, this.#remote.placement.shardCount, scope));
+    if (typeof scope === "number")
+      return this.#durability.whenDurable(needsOf(this.#state, this.#commands.order, this.#remote.placement.shardCount, scope));
     const { epoch } = this.#durability;
     return this.#durability.whenDurable(({ seq }) => scope?.epoch !== epoch || seq > scope.unseenSeq);
   }
@@ -258,6 +270,8 @@ export class OpenFiles {
     this.#seals.judgeOpen(inode, flags);
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
+    if ((flags & openTruncate) !== 0 || inode.sizeBytes === 0)
+      this.#fillers.set(file.handle, this.#state.peekInode(inode.ino)?.parent ?? 0);
     if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
     else this.#spread.openedToRead(file.handle, inode, caller.pid);
     this.#uses.opened(inode);
