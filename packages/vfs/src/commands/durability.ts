@@ -176,7 +176,7 @@ export class Durability {
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
     this.#last = item;
-    this.#window?.submitted(seq, this.#windowBytes);
+    this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0);
     return seq;
   }
 

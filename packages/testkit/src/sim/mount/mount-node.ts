@@ -142,7 +142,8 @@ export class MountNode {
     rules.session(session);
     const cache = rules.cache?.({ sim, process, session, clock, logger, random: this.#parts.random.fork(`cache ${process.life}`) });
     const direct = this.#parts.plan.hasUsualSizes === true && { reader: simReader({ ...this.#parts, process, session, clock, logger }) };
-    const vfs = new CachedVfs({ ...direct, remote: session, cache, clock, logger, ids: this.ids });
+    const isShared = this.#parts.plan.hasSendWindow === true;
+    const vfs = new CachedVfs({ ...direct, isShared, remote: session, cache, clock, logger, ids: this.ids });
     const mounted: Mounted = {
       node: this,
       life: process.life,

@@ -84,6 +84,8 @@ export interface MountPlan {
   readonly packedRecordsMin: number;
   /** Mounts pack and read fragments as the product does. `packedRecordsMin` has no effect. */
   readonly hasUsualSizes?: boolean;
+  /** Mounts limit their backlog in time, as the product does. */
+  readonly hasSendWindow?: boolean;
   /** 0 to 1: segments of mounts that have a wrong byte, with right checksums. */
   readonly wrongSegmentRate: number;
   readonly thinkMeanUs: number;

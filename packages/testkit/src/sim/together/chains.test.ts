@@ -19,12 +19,12 @@ async function repeat(count: number, work: (at: number) => Promise<unknown>): Pr
 }
 
 test.each([4, 16])("%i mounts rename and link across shards, and seldom wait for a commit", async (mountCount) => {
-  const { publish, link } = await acrossShards(await WaitBed.open({ mountCount }), 250, mountCount);
+  const { publish, link } = await acrossShards(await WaitBed.open({ mountCount, hasSendWindow: true }), 250, mountCount);
   expect(Math.max(publish.commits, link.commits)).toBeLessThanOrEqual(0.05);
 });
 
 test("so does a program that takes no time, and keeps all queues full", async () => {
-  const bed = await WaitBed.open({ mountCount: 1, serverCount: 6 });
+  const bed = await WaitBed.open({ mountCount: 1, serverCount: 6, hasSendWindow: true });
   const [kernel, shell] = [bed.kernel(0), new PathShell(bed.kernel(0).mounted.vfs)];
   for (const name of ["drafts", "links", "logs", ..."01234567".split("")])
     await bed.run(() => shell.mkdir(name).then(() => kernel.syncAll()));
@@ -47,8 +47,21 @@ test("so does a program that takes no time, and keeps all queues full", async ()
   await bed.run(() => bed.cluster.servers.check());
 });
 
-test.each([4, 16])("so do %i mounts that publish into the same directories", async (mountCount) => {
-  const bed = await WaitBed.open({ mountCount });
+test("chains stay long where each takes more than a second", async () => {
+  const bed = await WaitBed.open({ mountCount: 1, hasSendWindow: true });
+  const [kernel, shell] = [bed.kernel(0), new PathShell(bed.kernel(0).mounted.vfs)];
+  for (const name of "t01234567") await bed.run(() => shell.mkdir(name).then(() => shell.write(`${name}/first`, "")));
+  await bed.run(() => kernel.syncAll());
+  bed.cluster.wires.delayUs = () => 120_000;
+  using begin = vi.spyOn(Chains.prototype, "begin");
+  const publish = (at: number) => shell.write("t/new", "x".repeat(20_000)).then(() => shell.rename("t/new", `${at % 8}/${at}`));
+  await bed.run(() => repeat(300, publish).then(() => kernel.syncAll()));
+  expect(Math.max(...begin.mock.calls.map(([, steps]) => steps.length))).toBeGreaterThan(64);
+  expect(begin.mock.calls.length).toBeLessThan(10);
+});
+
+test.each([4, 16])("%i mounts that publish into the same directories seldom wait for a commit", async (mountCount) => {
+  const bed = await WaitBed.open({ mountCount, hasSendWindow: true });
   const folders = ["0", "1", "2", ...bed.kernels.map((_, rank) => `drafts${rank}`)];
   for (const name of folders)
     await bed.run(() =>

@@ -24,6 +24,8 @@ export interface WaitBedOptions {
   readonly shardCount?: number;
   /** False: a mount may be suspended. */
   readonly keepsSessions?: boolean;
+  /** As in `MountPlan`. Default: false. */
+  readonly hasSendWindow?: boolean;
   /** A planted bug. */
   readonly bug?: Partial<MountRules>;
 }
@@ -59,13 +61,13 @@ export class WaitBed {
   readonly #chains: CauseChains;
   #writtenBytes = 0;
 
-  private constructor({ serverCount = 3, shardCount = 4 * serverCount, keepsSessions = true, bug }: WaitBedOptions) {
+  private constructor({ serverCount = 3, shardCount = 4 * serverCount, keepsSessions = true, hasSendWindow = false, bug }: WaitBedOptions) {
     assert(serverCount >= 3, "commits need messages");
     const sim = new Simulation({ seed: 1 });
     const plan: MountPlan = {
       ...drawMountPlan(sim.random),
       ...{ serverCount, placement: { shardCount, isScattered: false }, keepsSessions, defragments: false, hasUsualSizes: true },
-      ...{ logFileBytes: 8 << 20, logChunkBytes: 2 << 20, compactBytes: 16 << 20, runsMax: 256 },
+      ...{ logFileBytes: 8 << 20, logChunkBytes: 2 << 20, compactBytes: 16 << 20, runsMax: 256, hasSendWindow },
     };
     this.cluster = new SimCluster({ sim, plan, rules: { ...standardMountRules, ...bug }, filterIo: (io) => this.#countWrites(io) });
     this.cluster.wires.delayUs = () => oneWayUs;
