@@ -11,6 +11,7 @@ import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command, CountCommand } from "./commands.ts";
 import { changeFigures } from "./figures/figure-state.ts";
+import { changeLedger } from "./snapshots/ledger-state.ts";
 import { changeRests } from "./rests/rest-state.ts";
 import { changeSpreads } from "./spreads/spreads.ts";
 import { setScrub } from "./content/scrub-progress.ts";
@@ -154,6 +155,8 @@ function applyServiceChange(state: State, command: Extract<Command, { readonly t
       return changeSpreads(state, command);
     case "changeFigures":
       return changeFigures(state, command);
+    case "changeLedger":
+      return changeLedger(state, command);
     case "changeRests":
       return changeRests(state, command);
     case "changeTrust":

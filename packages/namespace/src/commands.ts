@@ -7,6 +7,7 @@
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ChangeLedger } from "./snapshots/ledger-format.ts";
 import type { ChangeFigures } from "./figures/figure-format.ts";
 import type { ChangeRests } from "./rests/rest-format.ts";
 import type { ChangeSpreads } from "./spreads/spreads.ts";
@@ -440,6 +441,7 @@ export type Command =
   | ChangeSpreads
   | ChangeRests
   | ChangeFigures
+  | ChangeLedger
   | ChangeScreening
   | CompareReplicas
   | DropContent

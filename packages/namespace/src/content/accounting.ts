@@ -17,6 +17,7 @@ import { assert } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { RegionId } from "../references/homes.ts";
 import { refersBack } from "../references/reference-state.ts";
+import { markShared } from "../snapshots/ledger-state.ts";
 import { lessen, sums } from "../state/counters.ts";
 import { runOf } from "../state/records.ts";
 import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../state/records.ts";
@@ -107,7 +108,7 @@ export class Accounts {
     if (source.kind !== "chunk") return;
     const segment = this.#segment(source.segment);
     if (segment === null) return;
-    segment.isShared = true;
+    markShared(this.#content, segment);
     if (segment.chunks[source.chunkIndex]?.refs !== 0) return;
     this.#content.noteDamage(
       `the reference count of chunk ${source.chunkIndex} of segment ${source.segment} was zero, although files use it`,
@@ -215,7 +216,7 @@ export class Accounts {
     for (const { segment, liveBefore } of this.#segments?.values() ?? []) {
       this.#add(usage, "segmentLiveBytes", segment.liveBytes - liveBefore);
       this.#list(segment, liveBefore);
-      if (segment.isShared && this.#content.versions.newest > 0) this.#content.figures.noteHeldChange();
+      if (refersBack(segment) && !this.#content.versions.isEmpty) this.#content.ledger.noteSegment(segment.id);
     }
   }
 

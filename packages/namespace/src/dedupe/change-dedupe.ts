@@ -8,6 +8,7 @@ import type { Swap } from "../commands.ts";
 import { addPublished, applySwaps, publishError, swapError } from "../content/segments.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithDedupe } from "../rules-version.ts";
+import { markShared } from "../snapshots/ledger-state.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { indexChunks } from "./chunk-index.ts";
 import type { ChangeDedupe, DedupeChange } from "./dedupe-records.ts";
@@ -38,7 +39,7 @@ function share(state: State, content: ContentState, { swaps }: Change<"share">):
     const segment = to.kind === "chunk" && content.dedupe.isAlive(to) ? content.segment(to.segment) : null;
     if (segment !== null && swapError(content, swap, null) === null && isOfOneTenant(state, content, swap)) {
       content.setSegment(segment.id, segment);
-      segment.isShared = true;
+      markShared(content, segment);
       allowed.push(swap);
       continue;
     }

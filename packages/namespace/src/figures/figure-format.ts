@@ -3,7 +3,6 @@
  * Each record begins with its version, 1 (v = varint).
  *
  *     figures  | count v | basis v | … | count v | amount v | … |
- *     changes  | count v |
  *     command  | kind 1 | figures |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
@@ -11,12 +10,12 @@ import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 
-/** The positions are on disk: never changed. */
-export const figureKinds = ["heldSpace", "savings"] as const;
+/** The positions are on disk: never changed. The first one is not used. */
+export const figureKinds = ["unused", "savings", "homes"] as const;
 export type FigureKind = (typeof figureKinds)[number];
 
 /** Of each list. */
-export const figuresMax: number = 65_536;
+const figuresMax = 65_536;
 
 /** All numbers are safe integers, and none is negative. */
 export interface Figures {
@@ -42,7 +41,6 @@ function readFigures(reader: ByteReader): Figures {
 }
 
 export const figuresCodec: RecordCodec<Figures> = recordCodec("the result of a count", writeFigures, readFigures);
-export const changeCountCodec: RecordCodec<number> = recordCodec("a count of changes", (writer, count) => writer.varint(count), readNumber);
 
 export function writeChangeFigures(writer: ByteWriter, command: ChangeFigures): void {
   writeFigures(writer.u8(figureKinds.indexOf(command.kind)), command);

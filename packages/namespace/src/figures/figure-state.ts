@@ -9,7 +9,7 @@ import { lenientKind } from "../references/reference-format.ts";
 import { rulesWithFigures } from "../rules-version.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
-import { changeCountCodec, figureKinds, figuresCodec } from "./figure-format.ts";
+import { figureKinds, figuresCodec } from "./figure-format.ts";
 import type { ChangeFigures, FigureKind, Figures } from "./figure-format.ts";
 
 export interface FigureStateParts {
@@ -17,22 +17,18 @@ export interface FigureStateParts {
   readonly state: Pick<ContentState, "superblock">;
 }
 
-const heldChangesKey: KvKey = "v\x00";
 const figuresKey = (kind: FigureKind): KvKey => `v\x01${String.fromCharCode(figureKinds.indexOf(kind))}`;
-const sameKey = (key: KvKey): KvKey => key;
 const fewRecords = 8;
 
 export class FigureState {
   readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #state: FigureStateParts["state"];
   readonly #figures: RecordCache<FigureKind, Figures | null>;
-  readonly #changes: RecordCache<KvKey, number | null>;
 
   constructor({ kv, state }: FigureStateParts) {
     this.#state = state;
     this.#figures = new RecordCache(kv, lenientKind(figuresKey, figuresCodec), fewRecords);
-    this.#changes = new RecordCache(kv, lenientKind(sameKey, changeCountCodec), fewRecords);
-    this.caches = [this.#figures, this.#changes];
+    this.caches = [this.#figures];
   }
 
   get areKept(): boolean {
@@ -45,15 +41,6 @@ export class FigureState {
 
   set({ kind, basis, amounts }: ChangeFigures): void {
     this.#figures.set(kind, { basis, amounts });
-  }
-
-  /** Changes whenever the data that only snapshots hold may have changed. New files leave it. */
-  get heldChangeCount(): number {
-    return this.#changes.get(heldChangesKey) ?? 0;
-  }
-
-  noteHeldChange(): void {
-    if (this.areKept) this.#changes.set(heldChangesKey, (this.heldChangeCount + 1) % Number.MAX_SAFE_INTEGER);
   }
 }
 

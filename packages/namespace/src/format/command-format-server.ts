@@ -5,6 +5,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
+import { readChangeLedger, writeChangeLedger } from "../snapshots/ledger-format.ts";
 import { readChangeFigures, writeChangeFigures } from "../figures/figure-format.ts";
 import { readChangeRests, writeChangeRests } from "../rests/rest-format.ts";
 import { readChangeSpreads, writeChangeSpreads } from "../spreads/spreads.ts";
@@ -79,6 +80,7 @@ const typeNumbers = {
   changeSpreads: 110,
   changeRests: 111,
   changeFigures: 125,
+  changeLedger: 126,
   changeScreening: 120,
   setScrub: 80,
   compareReplicas: 81,
@@ -247,6 +249,8 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeSpreads(writer, command);
     case "changeFigures":
       return writeChangeFigures(writer, command);
+    case "changeLedger":
+      return writeChangeLedger(writer, command);
     case "changeRests":
       return writeChangeRests(writer, command);
     case "changeKeep":
@@ -278,6 +282,8 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeSpreads(reader);
     case typeNumbers.changeFigures:
       return readChangeFigures(reader);
+    case typeNumbers.changeLedger:
+      return readChangeLedger(reader);
     case typeNumbers.changeRests:
       return readChangeRests(reader);
     case typeNumbers.changeKeep:

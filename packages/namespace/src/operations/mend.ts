@@ -22,6 +22,7 @@ import { ownCountFrom } from "../state/number-ranges.ts";
 import { recountXattrs } from "../quotas/charges.ts";
 import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
+import { markShared } from "../snapshots/ledger-state.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 
 /** Numbers on disk follow this order: names are only added, at the end. */
@@ -195,7 +196,7 @@ function mendSegment(content: ContentState, id: SegmentId, refs: readonly ChunkD
   mendUsage(content, "segmentLiveBytes", liveBytes - segment.liveBytes);
   segment.liveBytes = liveBytes;
   // Nothing is concluded from a record that was wrong: its table may not name all who need it.
-  segment.isShared = true;
+  markShared(content, segment);
   return content.setCandidate(id, isCandidate(liveBytes, storedBytesOf(segment)));
 }
 

@@ -10,6 +10,7 @@ import { applySwaps, dropSegment, swapError } from "../content/segments.ts";
 import { leftPlaceRange, parseNumberKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { done, fail } from "../outcome.ts";
+import { markShared } from "../snapshots/ledger-state.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { regionsOf } from "./homes.ts";
 import type { Reclaim } from "./reference-format.ts";
@@ -33,7 +34,7 @@ function follow(content: ContentState, swaps: readonly Swap[]): void {
     const segment = to.kind === "chunk" && content.dedupe.isAlive(to) ? content.segment(to.segment) : null;
     if (segment === null || swapError(content, swap, null) !== null) continue;
     content.setSegment(segment.id, segment);
-    segment.isShared = true;
+    markShared(content, segment);
     allowed.push(swap);
   }
   applySwaps(content, allowed);

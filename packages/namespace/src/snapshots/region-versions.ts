@@ -49,7 +49,7 @@ export function saveRegion(content: ContentState, accounts: Accounts, ino: Inode
   if (!versions.mayShow(ino)) return;
   const key = regionKey(ino, index);
   // Its version may be alone with more bytes from now on.
-  if (!versions.isUnsaved(key)) return content.figures.noteHeldChange();
+  if (!versions.isUnsaved(key)) return content.ledger.noteRecord(key);
   const extents = (content.region(ino, index)?.extents ?? []).filter(({ source }) => source.kind !== "reserved");
   accounts.enter(ino, index);
   for (const { source, lengthBytes } of extents) accounts.keep(source, lengthBytes);

@@ -6,20 +6,20 @@
  * else the live record. The list `Y` of a key names exactly its records `H`.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { FigureState } from "../figures/figure-state.ts";
 import { cutsKey, inodeKey, marksKey, scheduleKey, snapshotKey, versionKey } from "../format/keys.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 import type { CacheCapacity } from "../state/generations.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
+import type { LedgerState } from "./ledger-state.ts";
 import * as format from "./snapshot-format.ts";
 import { noCuts } from "./snapshot-records.ts";
 import type { Cuts, Schedule, Snapshot, Version, VersionId, VersionMark } from "./snapshot-records.ts";
 
 export interface VersionsParts {
   readonly kv: Pick<OrderedKv, "get">;
-  readonly figures: Pick<FigureState, "noteHeldChange">;
+  readonly ledger: Pick<LedgerState, "noteRecord">;
   readonly liveInode: (ino: InodeNumber) => Inode | null;
 }
 
@@ -31,7 +31,7 @@ const fewRecords = 4;
 export class Versions {
   readonly caches: readonly Cache[];
   readonly #liveInode: VersionsParts["liveInode"];
-  readonly #figures: VersionsParts["figures"];
+  readonly #ledger: VersionsParts["ledger"];
   readonly #cutRecords: RecordCache<KvKey, Cuts>;
   readonly #marks: RecordCache<KvKey, readonly VersionMark[]>;
   readonly #values: RecordCache<KvKey, Version>;
@@ -42,10 +42,10 @@ export class Versions {
   newest = 0;
 
   /** A version can be as large as an extended attribute, and a list as long as all snapshots. */
-  constructor({ kv, figures, liveInode }: VersionsParts, capacity: CacheCapacity) {
+  constructor({ kv, ledger, liveInode }: VersionsParts, capacity: CacheCapacity) {
     const keyOf = (key: KvKey): KvKey => key;
     this.#liveInode = liveInode;
-    this.#figures = figures;
+    this.#ledger = ledger;
     this.#cutRecords = new RecordCache(kv, { keyOf, ...format.cutsCodec }, fewRecords);
     this.#marks = new RecordCache(kv, { keyOf: marksKey, ...format.marksCodec }, capacity);
     this.#values = new RecordCache(kv, { keyOf, encode: format.encodeVersion, decode: format.decodeVersion }, capacity);
@@ -108,7 +108,7 @@ export class Versions {
     if (version !== null) marks.splice(marks.findLastIndex((mark) => mark.cut < cut) + 1, 0, { cut, hasLog });
     this.#marks.set(key, marks.length === 0 ? null : marks);
     this.#values.set(versionKey(cut, key), version);
-    if ("EFX".includes(key.charAt(0))) this.#figures.noteHeldChange();
+    if ("EFX".includes(key.charAt(0))) this.#ledger.noteRecord(key);
   }
 
   /** Whether a kept cut may show the inode. The content of a large file outlives its inode. */

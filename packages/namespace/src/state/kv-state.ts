@@ -30,6 +30,7 @@ import { LoggedParcels } from "../references/logged-parcels.ts";
 import { ReferenceState } from "../references/reference-state.ts";
 import { RestState } from "../rests/rest-state.ts";
 import { FrozenState } from "../screening/frozen-state.ts";
+import { LedgerState } from "../snapshots/ledger-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
@@ -89,6 +90,7 @@ export class KvState implements State, ContentState {
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   readonly #kv: OrderedKv;
@@ -107,7 +109,8 @@ export class KvState implements State, ContentState {
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.figures = new FigureState({ kv, state: this });
-    this.versions = new Versions({ kv, figures: this.figures, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
+    this.ledger = new LedgerState({ kv, windows: this.windows }, max.others);
+    this.versions = new Versions({ kv, ledger: this.ledger, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     const parts = { kv, windows: this.windows, state: this };
     this.keep = new KeepState(parts);
     this.trash = new TrashState(parts, max.others);
@@ -130,6 +133,7 @@ export class KvState implements State, ContentState {
       this.trash,
       this.rests,
       this.figures,
+      this.ledger,
       this.loggedParcels,
       this.tierTasks,
     ];

@@ -21,6 +21,7 @@ import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
 import type { ReferenceState } from "../references/reference-state.ts";
 import type { FrozenState } from "../screening/frozen-state.ts";
+import type { LedgerState } from "../snapshots/ledger-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -103,6 +104,7 @@ export interface ContentState {
   readonly feed: FeedState;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   /** The session that has an inode without links open. */

@@ -12,7 +12,19 @@ export function healingCommands(
   const sites = fc.record({ host: safe, domain: safe, driveClass: fc.constantFrom("", "hdd") });
   const topologies = fc.record({ epoch: safe, drives: fc.array(fc.tuple(safe, sites)).map((drives) => new Map(drives)) });
   const verdict = { dueSec: safe, isReady: fc.boolean(), isRetried: fc.boolean(), waitingBytes: safe, dueBytes: safe, blockedBytes: safe };
+  const [keys, pairs] = [fc.array(fc.string()), fc.array(fc.tuple(safe, safe), { maxLength: 3 }).map((all) => new Map(all))];
+  const holding = fc.option(fc.record({ totalBytes: safe, ownBytes: pairs, bytesByTenant: pairs }), { nil: null });
+  const counts = fc.array(fc.record({ lot: fc.string(), changeCount: safe, holding }), { maxLength: 3 });
   return [
+    fc.record({
+      type: fc.constant("changeLedger" as const),
+      step: fc.oneof(
+        fc.record({ kind: fc.constant("clear" as const), keys }),
+        fc.record({ kind: fc.constant("list" as const), basis: fc.array(safe), cursor: fc.string(), due: keys }),
+        fc.record({ kind: fc.constant("count" as const), counts, due: keys }),
+        fc.record({ kind: fc.constant("forget" as const), cut: safe }),
+      ),
+    }),
     fc.record({
       type: fc.constant("changeFigures" as const),
       kind: fc.constantFrom(...figureKinds),

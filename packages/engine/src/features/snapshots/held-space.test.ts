@@ -25,6 +25,6 @@ test.each([64, 192])("neither a start nor a new file reads the %i versions again
   // This region has its version already.
   await bed.punch(inos[0] ?? rootInode, 100, 7);
   const last = new HeldSpace({ shards, views, snapshots, clock: systemClock() });
-  expect([await last.everywhere(60_000), last.walk.doneCount]).toEqual([heldWith(100 * count + 7), count]);
+  expect([await last.everywhere(60_000), last.walk.doneCount]).toEqual([heldWith(100 * count + 7), 1]);
   expect(await bed.check()).toEqual([]);
 });

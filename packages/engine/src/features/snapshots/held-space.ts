@@ -1,23 +1,22 @@
 /**
  * Counts the file data that only snapshots hold, and gives up what none of them shows.
  *
- * One pass reads the versions of content in a shard, and only after these may have changed. Passes
- * take a twentieth of the time at most, unless somebody asks. The figures are bytes of files,
- * before compression and parity. Segments that clones share have a count of their own.
+ * A pass reads what has changed in the ledger of a shard. Under older rules it reads all versions
+ * of content. Passes take a twentieth of the time at most, unless somebody asks.
  */
-import { CfsError, pause, Serial, slicesOf, waitAtMost } from "@cfs/core";
+import { CfsError, Serial, slicesOf, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { changeItemsMax, extentsNotIn, keyAfter, listVersionedKeys, ownerOfKey, parseRegionKey, regionOf } from "@cfs/namespace";
-import type { Extent, KvKey, KvState, Region, Snapshot, VersionId } from "@cfs/namespace";
+import { changeItemsMax, keyAfter, listVersionedKeys } from "@cfs/namespace";
+import type { Holding, KvKey, KvState } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
 import { pagesOf } from "../../shards/walk/pages.ts";
-import type { Pages } from "../../shards/walk/pages.ts";
 import { Rest, Walk } from "../../shards/walk/walk.ts";
-import { basisOf, isCurrentIn, saveCount, savedCount } from "./held-count.ts";
-import type { Count } from "./held-count.ts";
-import { several, SharedChunks } from "./shared-chunks.ts";
+import { HeldCount } from "./held-count.ts";
+import type { HeldCountParts } from "./held-count.ts";
+import { hasLedger, isLedgerDue, LedgerPass } from "./ledger-pass.ts";
+import type { HeldPage, HeldPages } from "./ledger-pass.ts";
 import { SnapshotTenants } from "./snapshot-tenants.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -40,52 +39,19 @@ export interface Held {
   readonly isCurrent: boolean;
 }
 
-/** What a version has that the next one lacks, and that both of its neighbours lack. */
-interface Measured extends VersionId {
-  readonly lostBytes: number;
-  readonly ownBytes: number;
-  /** Its extents in shared segments, which those two leave out. */
-  readonly shared: readonly Extent[];
-  /** `lostBytes` as a quota counts them: with those in shared segments. */
-  readonly quotaBytes: number;
-}
-
-type CountedPages = Pages<KvKey, { readonly shard: Shard; readonly unshown: readonly VersionId[] }>;
-
 interface HeldCalls {
   heldBySnapshots(waitMs: number): Promise<Held>;
   heldByTenant(root: InodeNumber): number;
 }
 
 const keysPerPage = 64;
-const chunksPerTurn = 512;
 const restTimes = 19;
-/** A shorter pass costs less than an entry in the log. */
-const savedKeysMin = 64;
-
-const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
-
-/** The versions of a region, of inline data or of an attribute that hold bytes. */
-function measure(state: KvState, key: KvKey): Measured[] {
-  const all = state.versions.marksOf(key).map(({ cut }) => ({ cut, version: state.versions.get({ cut, key }) }));
-  const held = all.flatMap(({ cut, version }) => (typeof version === "string" ? [] : [{ cut, version }]));
-  if (!key.startsWith("E"))
-    return held.map(({ cut, version: { length } }) => ({ cut, key, lostBytes: length, ownBytes: length, shared: [], quotaBytes: length }));
-  const none: Region = { extents: [] };
-  const regions = [...held.map(({ version }) => regionOf(version)), state.region(ownerOfKey(key), parseRegionKey(key).index) ?? none];
-  const isShared = ({ source }: Extent): boolean => source.kind === "chunk" && state.segment(source.segment)?.isShared === true;
-  return held.map(({ cut }, at) => {
-    const { plain = [], shared = [] } = Object.groupBy((regions[at] ?? none).extents, (extent) => (isShared(extent) ? "shared" : "plain"));
-    const lost = extentsNotIn(plain, regions[at + 1] ?? none);
-    const quotaBytes = bytesOf(lost) + bytesOf(extentsNotIn(shared, regions[at + 1] ?? none));
-    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)), shared, quotaBytes };
-  });
-}
 
 export class HeldSpace {
   readonly #parts: HeldSpaceParts;
   readonly #callsOf: CallsOf<HeldCalls>;
-  #counts = new Map<Shard, Count>();
+  /** Of shards without a ledger. An index of -1: the count must be repeated in any case. */
+  #counts = new Map<Shard, { readonly appliedIndex: number; readonly holding: Holding }>();
   readonly #turns = new Serial();
   /** The pass that has not begun yet. */
   #next: Promise<void> | null = null;
@@ -100,11 +66,7 @@ export class HeldSpace {
     this.#tenants = new SnapshotTenants(parts.views);
     this.#callsOf = parts.shards.offer<HeldCalls>({
       heldBySnapshots: (waitMs) => this.#own(waitMs),
-      heldByTenant: (root) =>
-        [...this.#counts].reduce(
-          (sum, [{ state }, { bytesByTenant }]) => sum + (state.versions.newest > 0 ? (bytesByTenant.get(root) ?? 0) : 0),
-          0,
-        ),
+      heldByTenant: (root) => this.#holdings.reduce((sum, { bytesByTenant }) => sum + (bytesByTenant.get(root) ?? 0), 0),
     });
   }
 
@@ -130,121 +92,100 @@ export class HeldSpace {
     // The worker reports what keeps a pass from ending.
     const counting = (): Promise<unknown> => this.#pass().then(() => (isCounted = true), CfsError.from);
     if (waitMs > 0) await waitAtMost(this.#parts.clock, waitMs, counting());
-    const isCurrent = isCounted || this.#findStale().length === 0;
-    const counts = [...this.#counts].filter(([{ state }]) => state.versions.newest > 0);
-    return { ...sumOfHeld(counts.map(([, { totalBytes, ownBytes }]) => ({ totalBytes, ownBytes: [...ownBytes], isCurrent }))), isCurrent };
+    const isCurrent = isCounted || (await this.#findStale()).length === 0;
+    return {
+      ...sumOfHeld(this.#holdings.map(({ totalBytes, ownBytes }) => ({ totalBytes, ownBytes: [...ownBytes], isCurrent }))),
+      isCurrent,
+    };
   }
 
   /** In the shards of this node, at the last count. */
   get totalBytes(): number {
-    return [...this.#counts].reduce((sum, [{ state }, { totalBytes }]) => sum + (state.versions.newest > 0 ? totalBytes : 0), 0);
+    return this.#holdings.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
   }
 
-  /** The shards that need a pass. It takes over the counts of earlier leaders first. */
-  #findStale(): Shard[] {
-    const shards = this.#parts.shards.list.filter(({ state }) => state.versions.newest > 0);
-    for (const shard of shards) {
-      const saved = this.#counts.has(shard) ? null : savedCount(shard);
-      if (saved !== null) this.#counts.set(shard, saved);
+  get #holdings(): Holding[] {
+    const shards = this.#parts.shards.list.filter(({ isLed, state }) => isLed && state.versions.newest > 0);
+    return shards.flatMap((shard) => shard.state.ledger.head?.sum ?? this.#counts.get(shard)?.holding ?? []);
+  }
+
+  /** With the scrub in it, no fault of a ledger lasts. */
+  async #basisOf(state: KvState): Promise<number[]> {
+    const scrub = state.scrub();
+    return [Number(state.versions.cuts.isAdopted), scrub?.isScrubbed === true ? scrub.checkedMs : 0, await this.#tenants.stampOf(state)];
+  }
+
+  /** The shards that need a pass. */
+  async #findStale(): Promise<Shard[]> {
+    const stale: Shard[] = [];
+    for (const shard of this.#parts.shards.list) {
+      const { state } = shard;
+      if (!shard.isLed || (state.versions.newest === 0 && state.ledger.head === null)) continue;
+      const isStale = hasLedger(state)
+        ? await isLedgerDue(state, await this.#basisOf(state))
+        : this.#counts.get(shard)?.appliedIndex !== shard.appliedIndex;
+      if (isStale) stale.push(shard);
     }
-    return shards.filter((shard) => !isCurrentIn(shard, this.#counts.get(shard)));
+    return stale;
   }
 
   /** A step of the worker. */
   async passIfDue(): Promise<void> {
-    if (this.#rest.isOver && this.#findStale().length > 0) await this.#pass();
+    if (this.#rest.isOver) await this.#pass();
   }
 
   #pass(): Promise<void> {
     return (this.#next ??= this.#turns.run(async () => {
       this.#next = null;
-      if (this.#findStale().length === 0) return;
+      const stale = this.walk.isClosed ? [] : await this.#findStale();
+      if (stale.length === 0) return;
       await this.walk.run({
-        pages: this.#rest.after(this.#countAll(this.#findStale())),
-        step: async ({ shard, unshown }) => {
+        pages: this.#rest.after(this.#pagesOf(stale)),
+        step: async ({ shard, unshown = [], step }) => {
+          shard.mustLead();
           for (const versions of slicesOf(unshown, changeItemsMax)) await changeSnapshotsIn(shard, { kind: "trim", versions });
+          if (step !== undefined)
+            await shard.commit({ type: "changeLedger", step }, `shard ${shard.id} rejected the count of its snapshots`);
         },
       });
     }));
   }
 
-  async *#countAll(shards: readonly Shard[]): CountedPages {
-    const list = await this.#parts.snapshots.list();
-    const trimmer = new Trimmer(this.#parts.views, list);
+  async *#pagesOf(shards: readonly Shard[]): AsyncGenerator<HeldPage & { readonly shard: Shard }, void, void> {
+    const { snapshots, views, clock } = this.#parts;
+    const list = await snapshots.list();
     const named = new Map(list.map((snapshot) => [snapshot.cut, snapshot]));
-    for (const shard of shards) if (!this.walk.isClosed) yield* this.#count(shard, trimmer, named);
+    const parts = { trimmer: new Trimmer(views, list), tenants: this.#tenants, named, clock };
+    for (const shard of shards) {
+      const { state } = shard;
+      shard.mustLead();
+      const pages = hasLedger(state) ? new LedgerPass(parts, state).pages(await this.#basisOf(state)) : this.#countWhole(parts, shard);
+      for await (const page of pages) yield { ...page, shard };
+    }
   }
 
-  async *#count(shard: Shard, trimmer: Trimmer, named: ReadonlyMap<number, Snapshot>): CountedPages {
+  async *#countWhole(parts: HeldCountParts, shard: Shard): HeldPages {
     const { state } = shard;
     // A cut gets its name without an entry in this shard, and only then can it be trimmed.
-    const basis = state.versions.cuts.kept.every((cut) => named.has(cut)) ? basisOf(shard) : [];
-    const count: Count = { basis, totalBytes: 0, ownBytes: new Map(), bytesByTenant: new Map() };
-    const chunks = new SharedChunks();
-    let keyCount = 0;
-    const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "E" : keyAfter(last), "G", keysPerPage);
-    for await (const { items } of pagesOf(keysPerPage, list)) {
-      shard.mustLead();
-      keyCount += items.length;
-      const unshown: VersionId[] = [];
-      for (const key of items) {
-        const measured = measure(state, key);
-        for (const one of measured) {
-          if (state.versions.cutsOf(one).length === 0) continue;
-          const readers = await trimmer.readersOf(state, one);
-          if (readers.length > 0) add(count, chunks, one, readers);
-          else unshown.push(one);
-          const tenant = readers.length === 0 ? 0 : await this.#tenants.holderOf(state, one, named);
-          if (tenant !== 0) count.bytesByTenant.set(tenant, (count.bytesByTenant.get(tenant) ?? 0) + one.quotaBytes);
-        }
-        if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);
+    const appliedIndex = state.versions.cuts.kept.every((cut) => parts.named.has(cut)) ? shard.appliedIndex : -1;
+    const count = new HeldCount(parts, state);
+    for (const letter of state.trees.number > 0 ? "EFX" : "EF") {
+      const list = (last: KvKey | null): Promise<KvKey[]> =>
+        listVersionedKeys(state, keyAfter(last ?? letter), `${letter}\xff`, keysPerPage);
+      for await (const { items } of pagesOf(keysPerPage, list)) {
+        shard.mustLead();
+        for (const key of items) await count.addRecord(key, "here");
+        yield { items, unshown: count.unshown.splice(0) };
       }
-      yield { items, shard, unshown };
     }
-    if (state.trees.number > 0) yield* this.#countXattrs(shard, count, named);
-    await this.#addShared(count, chunks, state);
-    if (this.walk.isClosed || !shard.isLed) return;
-    this.#counts.set(shard, count);
-    if (keyCount >= savedKeysMin) await saveCount(shard, count);
-  }
-
-  /** Old values of attributes are no file data, so only the quota of a tenant counts them. */
-  async *#countXattrs(shard: Shard, { bytesByTenant }: Count, named: ReadonlyMap<number, Snapshot>): CountedPages {
-    const { state } = shard;
-    const list = (last: KvKey | null): Promise<KvKey[]> => listVersionedKeys(state, last === null ? "X" : keyAfter(last), "Y", keysPerPage);
-    for await (const { items } of pagesOf(keysPerPage, list)) {
-      shard.mustLead();
-      for (const key of items) {
-        for (const one of measure(state, key)) {
-          const tenant = await this.#tenants.holderOf(state, one, named);
-          if (tenant !== 0) bytesByTenant.set(tenant, (bytesByTenant.get(tenant) ?? 0) + one.quotaBytes);
-        }
-      }
-      yield { items, shard, unshown: [] };
-    }
-  }
-
-  async #addShared(count: Count, chunks: SharedChunks, state: KvState): Promise<void> {
-    let doneCount = 0;
-    for (const { totalBytes, ownBytes } of chunks.freed(({ segment, chunkIndex }) => state.segment(segment)?.chunks[chunkIndex])) {
-      count.totalBytes += totalBytes;
-      for (const [cut, bytes] of ownBytes) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + bytes);
-      if (++doneCount % chunksPerTurn === 0) await pause(this.#parts.clock, 0);
-      if (this.walk.isClosed) return;
-    }
+    await count.addShared();
+    if (shard.isLed) this.#counts.set(shard, { appliedIndex, holding: count.holding });
   }
 
   close(): Promise<void> {
     this.walk.close();
     return this.#turns.ended();
   }
-}
-
-function add(count: Count, chunks: SharedChunks, { lostBytes, ownBytes, shared }: Measured, [cut = 0, ...others]: readonly number[]): void {
-  for (const { source, lengthBytes } of shared)
-    if (source.kind === "chunk") chunks.add(source, lengthBytes, others.length === 0 ? cut : several);
-  count.totalBytes += lostBytes;
-  if (others.length === 0) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + ownBytes);
 }
 
 function sumOfHeld(all: readonly Held[]): Held {

@@ -12,7 +12,7 @@ import type { KvState, Snapshot, VersionId } from "@cfs/namespace";
 import type { Views } from "../../shards/views/views.ts";
 
 const directoriesMax = 256;
-/** Each pass asks each of these cuts about each file, which a mere figure is not worth for more. */
+/** So many cuts are asked for a second reader. A mere figure is not worth more. */
 const cutsComparedMax = 64;
 
 /** For one pass: it remembers what it has found out. */
@@ -32,8 +32,8 @@ export class Trimmer {
   }
 
   /**
-   * The cuts that may show a version: none, the only one, or several.
-   * "Several" is safe, and only keeps the version out of the figure of a single snapshot.
+   * The cuts that may show a version: none, the only one, or the newest two.
+   * A second one is safe, and only keeps the version out of the figure of a single snapshot.
    */
   async readersOf(state: KvState, id: VersionId): Promise<number[]> {
     const ino = ownerOfKey(id.key);
@@ -41,10 +41,11 @@ export class Trimmer {
     const { isShownAt } = this.#file;
     const cuts = state.versions.cutsOf(id).reverse();
     const readers: number[] = [];
+    let askedCount = 0;
     for (const cut of cuts) {
+      if (readers.length > 0 && ++askedCount >= cutsComparedMax) return [...readers, cut];
       if (!isShownAt.has(cut)) isShownAt.set(cut, await this.#isShownAt(state, ino, cut));
       if (isShownAt.get(cut) !== true) continue;
-      if (cuts.length > cutsComparedMax) return cuts;
       readers.push(cut);
       if (readers.length > 1) break;
     }
