@@ -26,7 +26,7 @@ export async function costOf(bed: SizeBed, work: () => Promise<unknown>): Promis
   for (const { process } of bed.running) process.forgetPeak();
   await work();
   const seconds = (performance.now() - beganMs) / 1000;
-  await bed.settle();
+  if (!bed.isSpent) await bed.settle();
   const recordCount = bed.tally.sum("read") - countBefore;
   const byWorker = new Map<string, number>();
   for (const { node, name, readCount } of await listWorkers()) {

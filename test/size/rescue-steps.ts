@@ -67,7 +67,6 @@ export async function forcedQuorum(bed: SizeBed): Promise<Figure[]> {
   return figures;
 }
 
-/** The bucket goes with this step, so no other one can follow. */
 export async function tier(bed: SizeBed): Promise<Figure[]> {
   await using store = await S3Server.start();
   const bucket = [`s3://${store.bucket}/bed`, "--s3-endpoint", store.endpoint, "--key-file", join(bed.base, "tier.key")];
@@ -96,6 +95,8 @@ export async function tier(bed: SizeBed): Promise<Figure[]> {
   ]);
   // Code 3: files lack their data.
   await bed.finish("restoring from the bucket", child, [0, 3]);
+  // The bucket goes with this step.
+  bed.isSpent = true;
   return [
     { name: "first upload: read for a segment", unit: "records each", value: recordCount / bed.layout.segmentCount, goal: flat },
     memory,

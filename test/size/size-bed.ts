@@ -24,6 +24,8 @@ export interface BedOptions {
   /** For each wait. */
   readonly patienceMs: number;
   readonly serverFlags: readonly string[];
+  /** A rebuild, a delete and a check end after so many segments or files. Default: all. */
+  readonly sampleCount?: number;
 }
 
 export interface BedIdentity {
@@ -61,6 +63,8 @@ export class SizeBed implements AsyncDisposable {
   readonly drives: readonly string[];
   /** Of a drive, from the next start on. At first the drives are 80 % full. */
   driveBytes: number;
+  /** A step has left it in a state that no other step can begin with. */
+  isSpent = false;
   readonly environment: NodeJS.ProcessEnv;
   readonly #identity: BedIdentity;
   readonly #segments: HollowSegments;

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { FsckProgress } from "@cfs/api";
@@ -17,6 +17,8 @@ import type { BedServer, SizeBed } from "./size-bed.ts";
 /** No step deletes these, outside of `doomed`. */
 const lastingFiles = [files.small, files.medium, files.large + 3, files.directory - 1];
 const userPauseMs = 1_000;
+/** About what a whole check reads. */
+const recordsPerFile = 30;
 
 export async function verifySamples(bed: SizeBed): Promise<void> {
   await bed.mount();
@@ -62,7 +64,8 @@ export async function rebuild(bed: SizeBed): Promise<Figure[]> {
   // A new copy of the state would share no table with the others.
   const [lost = "", newPath = ""] = [server.drives.findLast((path) => !existsSync(join(path, "state/kv"))), bed.drives.at(-1)];
   const index = bed.drives.indexOf(lost);
-  const [count, before] = [layout.slotCountOf(index) - tally.get("freed", index), tally.sum("added")];
+  const [lostCount, before] = [layout.slotCountOf(index) - tally.get("freed", index), tally.sum("added")];
+  const count = Math.min(lostCount, bed.options.sampleCount ?? Infinity);
   const listed = async () => (await bed.call(adminService.driveList, {})).drives.find(({ path }) => path === lost);
   await bed.mount();
   const first = tally.watch("added", "read");
@@ -72,10 +75,11 @@ export async function rebuild(bed: SizeBed): Promise<Figure[]> {
     await bed.call(adminService.driveReplace, { oldDriveId: lost, newPath });
     server.drives = server.drives.map((path) => (path === lost ? newPath : path));
     await bed.until("rebuilding fragments", () => [tally.sum("added") - before, count]);
+    bed.isSpent = count < lostCount;
   });
   return [
     { name: "read before the first fragment", unit: "records", value: first() ?? NaN, goal: prompt },
-    ...figuresFor(cost, count, "segment"),
+    ...figuresFor(cost, Math.min(lostCount, tally.sum("added") - before), "segment"),
   ];
 }
 
@@ -103,10 +107,15 @@ export async function free(bed: SizeBed): Promise<Figure[]> {
 
 export async function deleteHalf(bed: SizeBed): Promise<Figure[]> {
   const { tally, layout } = bed;
-  const count = layout.albumsOf("doomed").length * layout.shape.segmentsPerAlbum;
+  const { shardCount, segmentsPerAlbum } = layout.shape;
+  // In the order of `rm -r`, which empties one shard after the other.
+  const all = layout.albumsOf("doomed").sort((one, other) => (one % shardCount) - (other % shardCount));
+  const albums = all.slice(0, Math.ceil((bed.options.sampleCount ?? Infinity) / segmentsPerAlbum));
+  const paths = albums.length < all.length ? albums.map((album) => dirname(layout.pathOf(album, 0))) : ["doomed"];
+  const count = albums.length * segmentsPerAlbum;
   const [first, before] = [tally.watch("freed", "readByWorkers"), tally.sum("freed")];
   const cost = await costUnderUser(bed, async () => {
-    const removal = bed.spawn(["rm", "-r", join(bed.mountpoint, "doomed")]);
+    const removal = bed.spawn(["env", "-C", bed.mountpoint, "rm", "-r", ...paths]);
     await bed.until("freeing segments", () => removal.code !== null || [Math.floor((tally.sum("freed") - before) / width), count]);
     await bed.finish("rm", removal);
     await whenFreed(bed, before, count);
@@ -136,8 +145,21 @@ export async function mustBeClean(bed: SizeBed, seen: { cursor?: FsckProgress["c
   throw new Error("fsck has ended without a result");
 }
 
+/** A check takes the kinds of records in turn, so its beginning has no cost for a file. */
+async function fsckSample(bed: SizeBed, fileCount: number): Promise<Figure[]> {
+  const cost = await costUnderUser(bed, async () => {
+    const before = bed.tally.sum("read");
+    let isOver = false;
+    const check = mustBeClean(bed, {}, true).finally(() => (isOver = true));
+    await Promise.race([check, bed.until("fsck", () => isOver || [bed.tally.sum("read") - before, fileCount * recordsPerFile])]);
+    await bed.call(adminService.fsckStop, {});
+  });
+  return [{ name: "CPU time for a record", unit: "µs", value: (1e6 * cost.cpuSec) / cost.recordCount }, cost.wait, cost.memory];
+}
+
 export async function fsck(bed: SizeBed): Promise<Figure[]> {
-  const { layout, mountpoint } = bed;
+  const { layout, mountpoint, options } = bed;
+  if (options.sampleCount !== undefined) return fsckSample(bed, options.sampleCount);
   const cost = await costUnderUser(bed, () => mustBeClean(bed));
   await verifySamples(bed);
   const albumCount = layout.shape.albumCount - (existsSync(join(mountpoint, "doomed")) ? 0 : layout.albumsOf("doomed").length);

@@ -58,7 +58,8 @@ mount on each, and compares what the same steps cost. It needs root.
   --memory SIZE     the --memory of each server
   --rules VERSION   ${rulesVersionMin} builds the state of release 0.3.0, which the first start upgrades
   --hold-upgrade    the servers keep those rules
-  --only STEP,...   default: all; maintenance and fail-over need --servers 3
+  --only STEP,...   in this order (default: all); maintenance and fail-over need --servers 3
+  --sample COUNT    rebuild, delete and fsck end after so many segments or files (default: all)
   --idle TIME       length of the step idle (default: 1h)
   --patience TIME   a step fails after one wait of this length (default: 2d)
   --keep FOLDER     builds the beds there, or uses those that it has
@@ -73,7 +74,7 @@ Examples:
   test/bench/size --data 40GB --files 16k --shards 4 --only rebuild,delete,fsck
 `;
 
-interface Plan extends BenchScale, Pick<BedOptions, "serverFlags"> {
+interface Plan extends BenchScale, Pick<BedOptions, "serverFlags" | "sampleCount"> {
   /** The tenth, and the whole. */
   readonly shapes: readonly Shape[];
   readonly steps: readonly string[];
@@ -95,7 +96,7 @@ function readPlan(): Plan {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const ofBed = { data: text, files: text, servers: text, shards: text, rules: text, keep: text };
   const { values } = parseArgs({
-    options: { ...ofBed, memory: text, only: text, idle: text, patience: text, "hold-upgrade": flag, json: flag },
+    options: { ...ofBed, memory: text, only: text, sample: text, idle: text, patience: text, "hold-upgrade": flag, json: flag },
   });
   const { data = "", files = "", servers = "1", shards = "256", rules = `${rulesVersionMax}`, memory, only, keep } = values;
   must(data !== "" && files !== "", "--data and --files are needed");
@@ -116,7 +117,9 @@ function readPlan(): Plan {
     ...(values["hold-upgrade"] ? ["--hold-upgrade"] : []),
   ];
   const shapes = [10, 1].map((divisor) => shapeOf(parseSize(data) / divisor, fileCount / divisor, rest));
-  return { shapes, fileCount, memoryBytes, steps, idleMs, patienceMs, serverFlags, keep, isJson: values.json ?? false };
+  const sample = values.sample === undefined ? null : { sampleCount: parseCount(values.sample) };
+  must(sample === null || (sample.sampleCount >= 100 && sample.sampleCount <= 200_000), "--sample is 100 to 200k");
+  return { ...sample, shapes, fileCount, memoryBytes, steps, idleMs, patienceMs, serverFlags, keep, isJson: values.json ?? false };
 }
 
 const messageOf = (reason: unknown): string => (reason instanceof Error ? reason.message : String(reason));
@@ -142,8 +145,8 @@ async function measure(plan: Plan, shape: Shape, top: string): Promise<Results &
   const options = { ...plan, progress, folder: join(top, `bed-${Object.values(shape).join("-")}`) };
   const built = await builtBed(shape, options);
   const results: Results = { figures: [], failures: [] };
-  const isWanted = (step: string): boolean => plan.steps.includes(step) && (step !== "yardstick" || shape === plan.shapes.at(-1));
-  const waiting = Object.entries(bedSteps).filter(([step]) => isWanted(step));
+  const isWanted = (step: string): boolean => step in bedSteps && (step !== "yardstick" || shape === plan.shapes.at(-1));
+  const waiting = plan.steps.filter(isWanted).map((step) => [step, bedSteps[step] as Step] as const);
   // After a failure, the other steps get a new clone.
   while (waiting.length > 0) {
     await using bed = cloneBed(built, options);
@@ -155,9 +158,9 @@ async function measure(plan: Plan, shape: Shape, top: string): Promise<Results &
         if (bed.running.length === 0) await bed.start().then(() => bed.settle());
         return run(bed, plan.idleMs);
       };
-      if (await record(results, progress, step, work)) continue;
-      progress.say(bed.logs);
-      break;
+      const isGood = await record(results, progress, step, work);
+      if (!isGood) progress.say(bed.logs);
+      if (!isGood || bed.isSpent) break;
     }
   }
   return { built, figures: results.figures, failures: results.failures.map((failure) => `${name}: ${failure}`) };
