@@ -12,6 +12,7 @@ import { type ScrubAge, scrubAgeOf } from "./scrub-age.ts";
 import type { Store } from "./store.ts";
 
 const namesMax = 20;
+const bodiesPerTurn = 8_192;
 
 export interface DriveStatus {
   readonly name: string;
@@ -63,10 +64,13 @@ interface Usage {
 
 const noUsage = (): Usage => ({ files: 0, usedBytes: 0, absentFiles: 0 });
 
-/** By column. It is one pass for all drives, because programs wait meanwhile. */
-function usagesOf({ catalog }: Store): readonly (Usage | undefined)[] {
+/** By column. Programs go on meanwhile, and files that they make count in the next status. */
+async function usagesOf({ catalog }: Store): Promise<readonly (Usage | undefined)[]> {
   const usages: Usage[] = [];
+  let leftCount = catalog.bodies.size;
   for (const { ino, column, usedBytes, isAbsent } of catalog.bodies.values()) {
+    if (leftCount === 0) break;
+    if (leftCount-- % bodiesPerTurn === 0) await new Promise(setImmediate);
     if (ino === 0) continue;
     const usage = (usages[column] ??= noUsage());
     usage.files++;
@@ -146,7 +150,7 @@ async function interruption(store: Store): Promise<string> {
 /** `running` is null for a pool that no process has open. */
 export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
   const { catalog, content } = store;
-  const usages = usagesOf(store);
+  const usages = await usagesOf(store);
   const drives = store.drives.all.map((drive) => driveStatus(store, drive, usages));
   const tolerance = store.drives.parity.length - drives.filter(({ state }) => state === "missing" || state === "rebuilding").length;
   const failure = running?.commits.failure ?? null;
