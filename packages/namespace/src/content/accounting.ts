@@ -207,6 +207,7 @@ export class Accounts {
         "the number of allocated bytes of inode",
         inode.ino,
       );
+      this.#content.cacheCounters.noteResize(inode, this.#allocatedBytes);
       this.#add(usage, "allocatedBytes", this.#allocatedBytes);
     }
     this.#add(usage, "reservedBytes", this.#reservedBytes);

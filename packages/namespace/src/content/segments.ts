@@ -162,6 +162,8 @@ function swapInVersions(content: ContentState, accounts: Accounts, { ino, offset
 export function applySwaps(content: ContentState, swaps: readonly Swap[]): void {
   const accounts = new Accounts(content);
   for (const swap of swaps) applySwap(content, accounts, swap);
+  // The index looks at files with data in the log by itself.
+  for (const ino of new Set(swaps.filter(({ from }) => from.kind === "chunk").map((swap) => swap.ino))) content.moves.note({ ino });
   accounts.finish(null);
 }
 

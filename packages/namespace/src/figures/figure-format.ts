@@ -11,7 +11,7 @@ import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt } from "../format/record-format.ts";
 
 /** The positions are on disk: never changed. The first one is not used. */
-export const figureKinds = ["unused", "savings", "homes"] as const;
+export const figureKinds = ["unused", "savings", "homes", "caches"] as const;
 export type FigureKind = (typeof figureKinds)[number];
 
 /** Of each list. */

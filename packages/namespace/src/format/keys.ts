@@ -38,7 +38,8 @@
  *     R|0|segment8         homes of a segment             R|1|drive4|container4|block4  left place
  *     R|2                  first pass for references      R|3            bytes of zombies
  *     R|4|run8             parcels with data of a run     v|1|kind1      result of a count
- *     v|2 to v|5           snapshots/ledger-format.ts
+ *     v|2 to v|5           snapshots/ledger-format.ts     v|6, v|7       figures/move-log.ts
+ *     v|8                  keep/cache-changes.ts
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.

@@ -26,6 +26,7 @@ export function sizeError(inode: Inode, sizeBytes: number): ErrorCode | null {
 /** `content` null: a partial state, which has no sums. */
 export function setAllocated(content: ContentState | null, inode: Inode, allocatedBytes: number): void {
   if (content !== null && allocatedBytes !== inode.allocatedBytes) {
+    content.cacheCounters.noteResize(inode, allocatedBytes - inode.allocatedBytes);
     const usage = content.usage();
     content.setUsage(usage);
     usage.allocatedBytes = lessen(content, usage.allocatedBytes, inode.allocatedBytes - allocatedBytes, sums.allocatedBytes);

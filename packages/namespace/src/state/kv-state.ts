@@ -17,7 +17,9 @@ import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { DerivedState } from "../derived/derived-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { FigureState } from "../figures/figure-state.ts";
+import { MoveLog } from "../figures/move-log.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
+import { CacheCounters } from "../keep/cache-changes.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { KeepState } from "../keep/keep-state.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
@@ -90,6 +92,8 @@ export class KvState implements State, ContentState {
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly moves: MoveLog;
+  readonly cacheCounters: CacheCounters;
   readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
@@ -116,6 +120,8 @@ export class KvState implements State, ContentState {
     this.trash = new TrashState(parts, max.others);
     this.tierTasks = new TierTasks(parts);
     this.feed = new FeedState(parts);
+    this.moves = new MoveLog(kv, () => this.feed.isOn && this.figures.areKept);
+    this.cacheCounters = new CacheCounters(kv, () => this.figures.areKept);
     this.rests = new RestState(parts);
     this.loggedParcels = new LoggedParcels(parts);
     this.trees = new TreeState(parts, max.others);
@@ -124,19 +130,9 @@ export class KvState implements State, ContentState {
     this.references = new ReferenceState(parts, max.others);
     this.quotas = new QuotaState(parts, max.others);
     const features = [
-      this.quotas,
-      this.trees,
-      this.dedupe,
-      this.references,
-      this.versions,
-      this.keep,
-      this.trash,
-      this.rests,
-      this.figures,
-      this.ledger,
-      this.loggedParcels,
-      this.tierTasks,
-    ];
+      [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests],
+      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks],
+    ].flat();
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
@@ -291,6 +287,7 @@ export class KvState implements State, ContentState {
     if (this.versions.mayShow(parent) && !isCacheTop(this, parent))
       this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
     this.#records.dirents.set(parent, name, dirent);
+    if (this.keep.settings.caches.length > 0) this.cacheCounters.noteName(this.#records.inodes.get(parent));
     if (dirent !== null && this.tierTasks.isWatching)
       this.tierTasks.noteName(dirent, this.#isElsewhere(dirent.ino) ? "elsewhere" : this.inode(dirent.ino));
     if (dirent !== null) this.onName?.(parent, name);

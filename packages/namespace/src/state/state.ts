@@ -16,6 +16,8 @@ import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { TierTasks } from "../tier/tier-tasks.ts";
 import type { Comparison } from "./comparison.ts";
+import type { MoveLog } from "../figures/move-log.ts";
+import type { CacheCounters } from "../keep/cache-changes.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
@@ -104,6 +106,8 @@ export interface ContentState {
   readonly feed: FeedState;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly moves: MoveLog;
+  readonly cacheCounters: CacheCounters;
   readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;

@@ -55,6 +55,7 @@ function changeSegment(content: ContentState, change: SegmentChange): void {
   const after = before && changed(before, change);
   if (before === null || after === null) return;
   content.tierTasks.noteSegment(before, after);
+  if (after.liveBytes > 0) content.moves.note({ segment: after.id });
   countSegment(content, before, -1);
   countSegment(content, after, 1);
   if (after.places !== before.places) noteSpread(content, after);
