@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { listSegments, shardOfSegment } from "@cfs/namespace";
+import { firstSegmentOf, listSegments, shardOfSegment } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Sketch } from "@cfs/native";
 import { isCold, isDelta, readSegmentTable } from "@cfs/storage";
@@ -14,8 +14,12 @@ import { SketchIndex } from "./sketch-index.ts";
 
 /** For each new byte, at most so many old ones are packed again. */
 const repackTimesMax = 16;
-/** After a start, the tables of so many segment numbers of a shard are read. */
+/** After a start, the tables of so many segment numbers of a shard are read, the newest first. */
 const lookBackSegments = 65_536;
+/** Each batch reads so many of them, and so many more for each of its chunks. */
+const [tablesPerBatch, tablesPerChunk] = [256, 4];
+/** A record costs much less than a table. */
+const recordsPerTable = 16;
 const segmentsPerPage = 256;
 
 /** Those of its bases. None unless the segment was packed as cold, and its table can be read. */
@@ -37,23 +41,48 @@ export class ColdPartners {
   readonly #store: SegmentStore;
   readonly #mustYield: () => boolean;
   readonly #index = new SketchIndex();
-  readonly #indexedTo = new WeakMap<KvState, SegmentId | 0>();
+  /** The index has seen the segments above `low`, up to `high`. `low` sinks to `floor`. */
+  readonly #indexed = new WeakMap<KvState, { readonly floor: number; low: number; high: number }>();
 
   constructor(store: SegmentStore, mustYield: () => boolean) {
     this.#store = store;
     this.#mustYield = mustYield;
   }
 
-  async #catchUp(state: KvState): Promise<void> {
-    let after = this.#indexedTo.get(state) ?? (Math.max(0, (state.superblock()?.nextSegment ?? 0) - lookBackSegments) as SegmentId);
-    for (let page; (page = await listSegments(state, after, segmentsPerPage)).length > 0;) {
+  async #catchUp(state: KvState, chunkCount: number): Promise<void> {
+    const last = (state.superblock()?.nextSegment ?? 1) - 1;
+    const seen = this.#indexed.get(state) ?? {
+      floor: Math.max(firstSegmentOf(shardOfSegment((last + 1) as SegmentId)) - 1, last - lookBackSegments),
+      low: last,
+      high: last,
+    };
+    this.#indexed.set(state, seen);
+    for (let page; (page = await listSegments(state, seen.high as SegmentId, segmentsPerPage)).length > 0;) {
       for (const segment of page) {
         if (this.#mustYield()) return;
-        this.#indexedTo.set(state, (after = segment.id));
-        if (isMovable(segment) && isCold(segment))
-          for (const sketch of await sketchesOf(this.#store, segment)) this.#index.add(after, sketch);
+        seen.high = segment.id;
+        await this.#add(segment, false);
       }
     }
+    for (let credit = tablesPerBatch + tablesPerChunk * chunkCount; credit > 0 && seen.low > seen.floor;) {
+      const after = Math.max(seen.floor, seen.low - segmentsPerPage);
+      // Each tenure skips many numbers.
+      const [first] = await listSegments(state, after as SegmentId, 1);
+      const listed = (first?.id ?? Infinity) > seen.low ? [] : await listSegments(state, after as SegmentId, seen.low - after);
+      const page = listed.filter(({ id }) => id <= seen.low);
+      credit -= listed.length / recordsPerTable + page.filter(isCold).length;
+      for (const segment of page.reverse()) {
+        if (this.#mustYield()) return;
+        seen.low = segment.id - 1;
+        await this.#add(segment, true);
+      }
+      seen.low = after;
+    }
+  }
+
+  async #add(segment: Segment, isOld: boolean): Promise<void> {
+    if (!isMovable(segment) || !isCold(segment)) return;
+    for (const sketch of await sketchesOf(this.#store, segment)) this.#index.add(segment.id, sketch, isOld);
   }
 
   /**
@@ -61,7 +90,7 @@ export class ColdPartners {
    * drives.
    */
   async of(state: KvState, chunks: readonly ColdChunk[]): Promise<Segment[]> {
-    await this.#catchUp(state);
+    await this.#catchUp(state, chunks.length);
     const similarBytes = new Map<SegmentId, number>();
     for (const { source, sketch, lengthBytes } of chunks) {
       const id = this.#index.find(shardOfSegment(source.segment), sketch);

@@ -15,9 +15,11 @@ export class SketchIndex {
   readonly #words = new Uint32Array(1 << slotBits);
   readonly #segments = new Float64Array(1 << slotBits);
 
-  add(segment: SegmentId, sketch: Sketch): void {
+  /** `isOld`: a newer segment keeps the words that both have. */
+  add(segment: SegmentId, sketch: Sketch, isOld = false): void {
     for (const word of sketch) {
       const slot = slotOf(shardOfSegment(segment), word);
+      if (isOld && this.#words[slot] === word && (this.#segments[slot] ?? 0) > segment) continue;
       this.#words[slot] = word;
       this.#segments[slot] = segment;
     }
