@@ -6,15 +6,18 @@
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { CallsOf, Ports } from "@cfs/engine";
-import { decodeDirent, decodeInode, holdingsKey, listAllRecords, parseDirentKey } from "@cfs/namespace";
-import type { KvEntry, KvState } from "@cfs/namespace";
+import { decodeDirent, decodeInode, listAllRecords, parseDirentKey } from "@cfs/namespace";
+import type { KvEntry } from "@cfs/namespace";
 import { addFacts } from "./file-facts.ts";
+import { movedFiles } from "./moved-files.ts";
+import type { NodeMoves } from "./moved-files.ts";
 import { pageRecords } from "./protocol.ts";
-import type { Changes, Facts, Names, Page, Source } from "./protocol.ts";
+import type { Changes, Facts, Moves, Names, Page, Source } from "./protocol.ts";
 
 interface ScanCalls {
   indexInodeCount(): number;
-  indexPlaceSums(): (readonly number[] | null)[];
+  /** Null while a shard does not know the users of its segments. */
+  indexMoves(counts: readonly number[], readsMax: number): Promise<NodeMoves | null>;
   indexNamePage(shard: number, after: string | null): Promise<Page<Names>>;
   indexFactPage(shard: number, after: string | null): Promise<Page<Facts>>;
   indexFacts(inos: readonly InodeNumber[]): Promise<Facts>;
@@ -22,14 +25,10 @@ interface ScanCalls {
 
 /** Single reads of records in one turn of the event loop. */
 const stepReads = 128;
-const weekSec = 7 * 86_400;
+/** For one question about moves, on all nodes together. */
+const moveReads = 16_384;
 
 const lastOf = (entries: readonly KvEntry[]): string | null => (entries.length < pageRecords ? null : (entries.at(-1)?.key ?? null));
-
-/** The live bytes on the drives, in the bucket and in both. Null before they are counted. */
-function placeSumsOf({ derived }: KvState): readonly number[] | null {
-  return derived.isComplete ? derived.sum(holdingsKey) : null;
-}
 
 export class FileScan implements Source {
   readonly #engine: Ports<"shards" | "feed">;
@@ -43,7 +42,7 @@ export class FileScan implements Source {
     this.#clock = clock;
     this.#callsOf = engine.shards.team.offer<ScanCalls>({
       indexInodeCount: () => engine.shards.usage().inodes,
-      indexPlaceSums: () => engine.shards.list.map(({ state }) => placeSumsOf(state)),
+      indexMoves: (counts, readsMax) => this.#ownMoves(counts, readsMax),
       indexNamePage: (shard, after) => this.#ownNamePage(shard, after),
       indexFactPage: (shard, after) => this.#ownFactPage(shard, after),
       indexFacts: (inos) => this.#ownFacts(inos),
@@ -78,14 +77,30 @@ export class FileScan implements Source {
     return { numbers: all.flatMap(({ numbers }) => numbers), acls: all.flatMap(({ acls }) => acls) };
   }
 
-  async placeStamp(): Promise<string | null> {
-    const { state } = this.#engine.shards.firstReplica;
-    if (state.tierSettings() === null && !state.dedupe.wasEverSet) return "";
+  async moves(known: readonly number[]): Promise<Moves> {
+    const { firstReplica, team, count } = this.#engine.shards;
+    const { state } = firstReplica;
+    const readsMax = Math.ceil(moveReads / team.nodes.length);
     // Nodes of older releases would never answer.
-    if (!state.derived.isComplete) return null;
-    const sums = (await this.#callsOf.everywhere((calls) => calls.indexPlaceSums())).flat();
-    // An eviction and a recall can cancel out in the sums, so each week has its own stamps.
-    return sums.includes(null) ? null : [Math.floor(this.#clock.wallTime().sec / weekSec), ...sums.map(String).sort()].join(" ");
+    const all = state.figures.areKept ? await this.#callsOf.everywhere((calls) => calls.indexMoves(known, readsMax)) : [null];
+    if (!all.every((one) => one !== null))
+      return { counts: [], inos: [], isGap: state.tierSettings() !== null || state.dedupe.wasEverSet, hasMore: false };
+    const counts = new Map(all.flatMap((one) => one.counts));
+    return {
+      counts: Array.from({ length: count }, (_, shard) => counts.get(shard) ?? known[shard] ?? -1),
+      inos: all.flatMap(({ inos }) => inos),
+      isGap: all.some(({ isGap }) => isGap),
+      hasMore: all.some(({ hasMore }) => hasMore),
+    };
+  }
+
+  async #ownMoves(counts: readonly number[], readsMax: number): Promise<NodeMoves | null> {
+    const { list, team } = this.#engine.shards;
+    if (list.some(({ state }) => state.references.pass !== "ended")) return null;
+    return movedFiles(new Map(list.map(({ id, state }) => [id - 1, state])), counts, readsMax, async () => {
+      if (this.#isStepFull(1)) await this.#nextStep();
+      team.mustLast();
+    });
   }
 
   async #ownNamePage(shard: number, after: string | null): Promise<Page<Names>> {

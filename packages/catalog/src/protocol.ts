@@ -13,7 +13,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { FeedEvent, FeedPage } from "@cfs/namespace";
 
 /** An upgrade can replace the indexer's code under a server. So each change here raises this. */
-export const protocolVersion = 2;
+export const protocolVersion = 3;
 /** An indexer that finds its files damaged writes this before its last words. */
 export const damagedMark = "the index is damaged, and is built again: ";
 
@@ -69,6 +69,16 @@ export type Page<Content> = Content & { readonly last: string | null };
 
 export type Changes = FeedPage<FeedEvent>;
 
+export interface Moves {
+  /** Packed files that may have another `stored` or `tier`. */
+  readonly inos: readonly InodeNumber[];
+  /** Any other file may too. */
+  readonly isGap: boolean;
+  readonly hasMore: boolean;
+  /** For each shard. */
+  readonly counts: readonly number[];
+}
+
 /** The file system, as the indexer reads it. */
 export interface Source {
   /** Each change that the pages do not show yet has an event behind `position`. */
@@ -79,8 +89,8 @@ export interface Source {
   changes(position: string, isUrgent: boolean): Promise<Changes>;
   /** Of `pageRecords` inodes at most. */
   facts(inos: readonly InodeNumber[]): Promise<Facts>;
-  /** Stays the same while `stored` and `tier` of packed files do. Null if that is unknown. */
-  placeStamp(): Promise<string | null>;
+  /** What has moved since the `counts` of an earlier answer. Without any, that is a gap. */
+  moves(counts: readonly number[]): Promise<Moves>;
 }
 
 export const pageRecords = 1_024;

@@ -32,47 +32,79 @@ test("sizes count a file once, and the tier follows without an event", async () 
   expect(await tiers()).toEqual([["drives"], ["drives"]]);
 
   const [segment] = (await bed.segments()) as [Segment];
-  const evicted = { ...segment, places: [], copy: { blob: "0".repeat(32), offsetBytes: 0, tableBytes: 1 } };
-  using _ = vi.spyOn(bed.engine.shards.first.state, "segment").mockReturnValue(evicted);
-  index.skippedMs = 900_000;
+  const copy = { blob: "0".repeat(32), offsetBytes: 0, tableBytes: 1 };
+  await bed.run({ type: "changeTier", changes: [{ kind: "copy", segment: segment.id, copy }] });
+  await index.restart();
+  await index.catchUp();
+  expect(await tiers()).toEqual([["both"], ["both"]]);
+  await bed.run({ type: "changeTier", changes: [{ kind: "evict", segment: segment.id, blob: copy.blob }] });
+  index.skippedMs = 10_000;
   await index.catchUp();
   expect(await tiers()).toEqual([["s3"], ["s3"]]);
 });
 
-test("a large index reads its files again only when data has moved, also after a restart", async () => {
+test.each([100, 4_200])("of %i files only moved ones are read again, and all once after a gap, through restarts", async (count) => {
   const source = madeUpSource(
-    Array.from({ length: 4_200 }, (_, at) => `f${at}`),
+    Array.from({ length: count }, (_, at) => `f${at}`),
     mebibyte,
   );
-  const facts = vi.spyOn(source, "facts");
+  const [facts, moves] = [vi.spyOn(source, "facts"), vi.spyOn(source, "moves")];
   using index = await IndexBed.start(source);
-  const readInAnHour = async (): Promise<number> => {
+  const readInRounds = async (roundCount: number): Promise<number> => {
     facts.mockClear();
-    for (let count = 0; count < 4; count++) {
+    for (let round = 0; round < roundCount; round++) {
       index.skippedMs += 900_000;
       await index.follower.round(true);
     }
     return facts.mock.calls.flat(2).length;
   };
-  expect(await readInAnHour()).toBe(4_201);
+  expect(await readInRounds(2)).toBe(0);
+  moves.mockResolvedValueOnce({ counts: [1], inos: [rootInode], isGap: false, hasMore: false });
+  expect(await readInRounds(2)).toBe(1);
+  moves.mockResolvedValueOnce({ counts: [9], inos: [], isGap: true, hasMore: false });
+  const first = await readInRounds(1);
   await index.restart();
-  expect(await readInAnHour()).toBe(0);
-  const stamp = vi.spyOn(source, "placeStamp").mockResolvedValue("evicted");
-  expect(await readInAnHour()).toBe(4_201);
-  stamp.mockResolvedValue(null);
-  expect(await readInAnHour()).toBe(2 * 4_201);
+  expect(first + (await readInRounds(3))).toBe(count + 1);
 });
 
-test("the stamp of places follows the segments only where a setting moves data", async () => {
+test("moves name clones and swapped files, but no new ones, and an overrun is a gap", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const scan = new FileScan(bed.engine, systemClock());
-  const ino = await bed.create();
-  expect(await scan.placeStamp()).toBe("");
-  await bed.engine.reduction.set(rootInode, "/", { dedupe: false });
-  await expect.poll(() => scan.placeStamp()).not.toBeNull();
-  const before = await scan.placeStamp();
+  const [ino, clone] = [await bed.create(), await bed.create()];
+  await scan.begin();
   await bed.write({ ino, offsetBytes: 0, lengthBytes: 100_000 });
-  expect(await scan.placeStamp()).not.toBe(before);
+  await bed.copy(ino, 0, clone, 0, 100_000);
+  expect(await scan.moves([0])).toEqual({ counts: [0], inos: [], isGap: false, hasMore: false });
+  const [{ id: segment }] = (await bed.segments()) as [Segment];
+  await bed.run({
+    type: "changeTier",
+    changes: [{ kind: "copy", segment, copy: { blob: "0".repeat(32), offsetBytes: 0, tableBytes: 1 } }],
+  });
+  expect(await scan.moves([0])).toMatchObject({ counts: [1], inos: [ino, clone], isGap: false });
+  const to = { kind: "chunk", segment, chunkIndex: 0, rawOffsetBytes: 0 } as const;
+  await bed.run({ type: "reclaim", step: { kind: "follow", swaps: [{ ino: clone, offsetBytes: 0, lengthBytes: 9, from: to, to }] } });
+  expect(await scan.moves([1])).toMatchObject({ counts: [2], inos: [clone], isGap: false });
+  const { moves } = bed.engine.shards.first.state;
+  while (moves.count < 140_000) moves.note({ ino });
+  for (const counts of [[], [2], [140_001]]) expect(await scan.moves(counts)).toMatchObject({ counts: [140_000], isGap: true });
+});
+
+test("a build goes on after a kill, and has each name once", async () => {
+  const source = madeUpSource(["a", "b", "c"]);
+  const { parents, names, inos } = await source.namePage(0, null);
+  using index = await IndexBed.start(source);
+  const asked: number[] = [];
+  source.namePage = async (_shard, after) => {
+    const at = after?.length ?? 0;
+    // The first page fills a slice, and the kill comes with rows that are not committed.
+    if (at === 0) index.skippedMs += 60_000;
+    if (asked.push(at) === 4) throw new Error("killed");
+    return { parents, names: names.slice(at, at + 1), inos: inos.slice(at), last: ["\0", "'\xff"][at] ?? null };
+  };
+  await expect(index.follower.round(true)).rejects.toThrow("killed");
+  await index.restart();
+  await index.catchUp();
+  expect([asked.slice(4), (await index.rows("SELECT path FROM files ORDER BY 1")).join()]).toEqual([[1, 2], "/,/a,/b,/c"]);
 });
 
 test("a draft and what is below it are files only when it is finished", async () => {

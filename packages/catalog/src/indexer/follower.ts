@@ -9,10 +9,11 @@ import { BackOff, CfsError, slicesOf, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import type { FeedEvent } from "@cfs/namespace";
 import { firstReport, pageRecords } from "../protocol.ts";
-import type { Names, Page, Report, Source } from "../protocol.ts";
+import type { Facts, Names, Page, Report, Source } from "../protocol.ts";
 import type { Database } from "./database.ts";
+import { Revisits } from "./revisits.ts";
 import { Tables } from "./tables.ts";
-import type { Mark } from "./tables.ts";
+import type { Loader, Mark } from "./tables.ts";
 
 export interface FollowerParts {
   readonly database: Database;
@@ -28,12 +29,18 @@ const restMs = 2_000;
 const hurriedRestMs = 20;
 const [retryMs, retryMaxMs] = [1_000, 60_000];
 const reportMs = 200;
-/** A round reads so many files again, to find data that has moved. */
-const revisitsMax = 4_096;
-const revisitRestMs = { unpacked: 10_000, all: 900_000 } as const;
+/** A build commits after so long, and a kill costs no more. */
+const sliceMs = 20_000;
 const publishRestMs = 60_000;
 /** The Parquet file takes a fiftieth of the time at most. */
 const publishIdleTimes = 50;
+
+interface Build extends Awaited<ReturnType<Source["begin"]>> {
+  /** Each shard has two: its names, and then its inodes. */
+  readonly part: number;
+  readonly after: string | null;
+  readonly doneRecords: number;
+}
 
 /** What the events of one round come to. */
 class Round {
@@ -41,8 +48,6 @@ class Round {
   readonly #names = new Map<string, readonly [parent: number, name: Name, ino: number]>();
   eventCount = 0;
   hasDirectories = false;
-  /** It ends a pass over all files that took several rounds. A shorter one is simply repeated. */
-  endsRevisit = false;
 
   add({ kind, ino, type, directory, name, fromDirectory, fromName, isExchange, replacedIno }: FeedEvent): void {
     this.eventCount++;
@@ -70,8 +75,11 @@ class Round {
 }
 
 /** The server reads the next page while the caller works on one. */
-async function* pagesOf<Content>(read: (after: string | null) => Promise<Page<Content>>): AsyncGenerator<Page<Content>, void, void> {
-  for (let next: Promise<Page<Content>> | null = read(null); next !== null;) {
+async function* pagesOf<Content>(
+  first: string | null,
+  read: (after: string | null) => Promise<Page<Content>>,
+): AsyncGenerator<Page<Content>, void, void> {
+  for (let next: Promise<Page<Content>> | null = read(first); next !== null;) {
     const page: Page<Content> = await next;
     next = page.last === null ? null : read(page.last);
     // The caller may stop before it waits for this one.
@@ -83,9 +91,7 @@ async function* pagesOf<Content>(read: (after: string | null) => Promise<Page<Co
 export class Follower {
   readonly #parts: FollowerParts;
   readonly #tables: Tables;
-  readonly #revisits = { unpacked: { after: 0, dueMs: 0 }, all: { after: 0, dueMs: 0 } };
-  /** At the beginning of the present pass over all files. Null if that pass proves nothing. */
-  #placeStamp: string | null = null;
+  readonly #revisits: Revisits;
   #report: Report = firstReport;
   #mark: Mark | null = null;
   #builtMs = 1;
@@ -101,7 +107,7 @@ export class Follower {
   constructor(parts: FollowerParts) {
     this.#parts = parts;
     this.#tables = new Tables(parts.database, parts.nodeId);
-    this.#revisits.all.dueMs = parts.clock.monotonicMs() + revisitRestMs.all;
+    this.#revisits = new Revisits(this.#tables, parts.source, parts.clock);
   }
 
   get #isUrgent(): boolean {
@@ -158,13 +164,10 @@ export class Follower {
       hasCaughtUp = completeUntilMs > 0 || next === mark.position;
       mark = { position: next, completeUntilMs: completeUntilMs || mark.completeUntilMs };
     }
-    if (hasCaughtUp) await this.#addRevisits(round);
-    await this.#apply(round, mark).catch((reason: unknown) => {
-      this.#placeStamp = null;
-      throw reason;
-    });
+    const revisited = hasCaughtUp ? await this.#revisits.choose(round.inos) : null;
+    await this.#apply(round, mark);
     this.#mark = mark;
-    if (round.endsRevisit && this.#placeStamp === (await source.placeStamp())) await this.#tables.setRevisitedStamp(this.#placeStamp);
+    if (revisited !== null) await this.#revisits.commit(revisited);
     const { completeUntilMs } = mark;
     // What a build has read is right only with all events up to its end.
     if (completeUntilMs >= this.#builtMs || this.#report.state === "ready") this.#tell({ ...firstReport, state: "ready", completeUntilMs });
@@ -181,56 +184,44 @@ export class Follower {
     this.#isPublished &&= !hasChanged;
   }
 
-  /** Packing, uploads and eviction make no events. */
-  async #addRevisits(round: Round): Promise<void> {
-    const nowMs = this.#parts.clock.monotonicMs();
-    for (const which of ["unpacked", "all"] as const) {
-      const revisit = this.#revisits[which];
-      if (nowMs < revisit.dueMs) continue;
-      if (which === "all" && revisit.after === 0 && !(await this.#beginRevisit())) {
-        revisit.dueMs = nowMs + revisitRestMs.all;
-        continue;
-      }
-      const inos = await this.#tables.withData(which, revisit.after, revisitsMax);
-      for (const ino of inos) round.inos.add(ino);
-      round.endsRevisit = which === "all" && revisit.after > 0 && inos.length < revisitsMax;
-      revisit.after = inos.length < revisitsMax ? 0 : (inos.at(-1) ?? 0);
-      revisit.dueMs = nowMs + (revisit.after === 0 ? revisitRestMs[which] : restMs);
-    }
-  }
-
-  /** False if no data has moved since the last pass began. */
-  async #beginRevisit(): Promise<boolean> {
-    this.#placeStamp = await this.#parts.source.placeStamp();
-    const revisited = await this.#tables.revisitedStamp();
-    if (revisited === null) return true;
-    if (revisited === this.#placeStamp) return false;
-    // The stamp can return to its old value during this pass.
-    await this.#tables.setRevisitedStamp(null);
-    return true;
-  }
-
   async #build(): Promise<Mark> {
-    const { source, database, clock } = this.#parts;
+    const { source, clock } = this.#parts;
     this.#tell({ ...firstReport, state: "building" });
-    const { position, shardCount, inodeCount } = await source.begin();
-    let doneRecords = 0;
-    const advance = (records: number): void => {
-      doneRecords += records;
-      if (clock.monotonicMs() - this.#reportedMs < reportMs) return;
-      database.mustHaveSpace();
-      this.#tell({ ...this.#report, doneRecords, totalRecords: Math.max(doneRecords, 2 * inodeCount) });
-    };
-    await this.#tables.build(position, async (loader) => {
-      for (let shard = 0; shard < shardCount; shard++) {
-        for await (const page of pagesOf((after) => source.namePage(shard, after))) advance(loader.addNames(page));
-        for await (const page of pagesOf((after) => source.factPage(shard, after))) advance(loader.addFacts(page));
-      }
-      this.#builtMs = wallMs(clock);
-      this.#tell({ ...this.#report, doneRecords, totalRecords: doneRecords });
-    });
+    let build = await this.#tables.progress<Build>("build");
+    if (build === null || (await source.changes(build.position, false)).isGap) {
+      build = { ...(await source.begin()), part: 0, after: null, doneRecords: 0 };
+      await this.#tables.beginBuild();
+      await this.#revisits.begin();
+    }
+    while (build.part < 2 * build.shardCount) {
+      const before: Build = build;
+      build = await this.#tables.addToBuild((loader) => this.#loadSlice(loader, before));
+    }
+    const { position, doneRecords } = build;
+    this.#builtMs = wallMs(clock);
+    this.#tell({ ...this.#report, doneRecords, totalRecords: doneRecords });
+    await this.#tables.endBuild(position);
     [this.#isPublished, this.#publishDueMs] = [false, 0];
     return { position, completeUntilMs: 0 };
+  }
+
+  async #loadSlice(loader: Loader, build: Build): Promise<Build> {
+    const { source, database, clock } = this.#parts;
+    const endMs = clock.monotonicMs() + sliceMs;
+    let { part, after, doneRecords } = build;
+    while (part < 2 * build.shardCount && clock.monotonicMs() < endMs) {
+      const [shard, call] = [Math.floor(part / 2), part % 2 === 0 ? "namePage" : "factPage"] as const;
+      for await (const page of pagesOf<Names | Facts>(after, (last) => source[call](shard, last))) {
+        doneRecords += "names" in page ? loader.addNames(page) : loader.addFacts(page);
+        after = page.last;
+        if (clock.monotonicMs() >= endMs) break;
+        if (clock.monotonicMs() - this.#reportedMs < reportMs) continue;
+        database.mustHaveSpace();
+        this.#tell({ ...this.#report, doneRecords, totalRecords: Math.max(doneRecords, 2 * build.inodeCount) });
+      }
+      if (after === null) part++;
+    }
+    return { ...build, part, after, doneRecords };
   }
 
   /** Beside the rounds, because it takes long for many files. */

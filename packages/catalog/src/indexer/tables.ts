@@ -112,17 +112,17 @@ export class Loader {
   }
 }
 
-type Fill = (loader: Loader) => Promise<void>;
+type Fill<Result = void> = (loader: Loader) => Promise<Result>;
+/** Work that goes on after a restart. Each has a table with one row of JSON. */
+type Work = "build" | "revisits";
 
-async function load(connection: DuckDBConnection, kind: "TABLE" | "TEMP TABLE", fill: Fill): Promise<void> {
-  await connection.run(staging(kind));
-  const catalog = kind === "TABLE" ? null : "temp";
+async function load<Result>(connection: DuckDBConnection, catalog: "temp" | null, fill: Fill<Result>): Promise<Result> {
   const [names, facts] = [
     await connection.createAppender("new_names", null, catalog),
     await connection.createAppender("new_facts", null, catalog),
   ];
   try {
-    await fill(new Loader(names, facts));
+    return await fill(new Loader(names, facts));
   } finally {
     names.closeSync();
     facts.closeSync();
@@ -138,39 +138,76 @@ export class Tables {
     this.#version = `${tablesVersion} ${nodeId}`;
   }
 
-  /** Null if the index has to be built. */
-  mark(): Promise<Mark | null> {
+  /** Without its version. Null if it is missing, or has another one. */
+  #rowOf(table: Work | "mark"): Promise<unknown[] | null> {
     return this.#database.with({}, async (connection) => {
-      const known = await connection.runAndReadAll("SELECT 1 FROM duckdb_tables() WHERE table_name = 'mark'");
-      const [row] = known.currentRowCount === 0 ? [] : (await connection.runAndReadAll("FROM own.mark")).getRows();
-      return row?.[0] === this.#version ? { position: String(row[1]), completeUntilMs: Number(row[2]) } : null;
+      const known = await connection.runAndReadAll(`SELECT 1 FROM duckdb_tables() WHERE table_name = '${table}'`);
+      const [row] = known.currentRowCount === 0 ? [] : (await connection.runAndReadAll(`FROM own.${table}`)).getRows();
+      return row?.[0] === this.#version ? row.slice(1) : null;
     });
   }
 
-  /** `fill` gives all names and all inodes. Large tables go to the disk, compressed. */
-  build(position: string, fill: Fill): Promise<void> {
+  /** Null if the index has to be built. */
+  async mark(): Promise<Mark | null> {
+    const row = await this.#rowOf("mark");
+    return row && { position: String(row[0]), completeUntilMs: Number(row[1]) };
+  }
+
+  async progress<Progress>(work: Work): Promise<Progress | null> {
+    const row = await this.#rowOf(work);
+    return row && (JSON.parse(String(row[0])) as Progress);
+  }
+
+  #storing(work: Work, progress: unknown): string {
+    return `CREATE OR REPLACE TABLE own.${work} AS SELECT ${quoted(this.#version)} AS version, ${quoted(JSON.stringify(progress))} AS progress`;
+  }
+
+  async setProgress(work: Work, progress: unknown): Promise<void> {
+    await this.#database.with({}, (connection) => connection.run(this.#storing(work, progress)));
+  }
+
+  beginBuild(): Promise<void> {
     return this.#database.with({}, async (connection) => {
       rmSync(join(this.#database.directory, parquetName), { force: true });
       await connection.run(`
         DROP VIEW IF EXISTS inodes; DROP VIEW IF EXISTS files; DROP SCHEMA IF EXISTS own CASCADE;
-        DROP TABLE IF EXISTS new_names; DROP TABLE IF EXISTS new_facts; CREATE SCHEMA own`);
-      await load(connection, "TABLE", fill);
+        DROP TABLE IF EXISTS new_names; DROP TABLE IF EXISTS new_facts; CREATE SCHEMA own;
+        ${staging("TABLE")};
+        INSERT INTO new_names VALUES (0, '', ${rootInode})`);
+    });
+  }
+
+  /** `fill` gives some names or inodes. They are committed with the progress that it returns. */
+  addToBuild<Progress>(fill: Fill<Progress>): Promise<Progress> {
+    return this.#database.with({}, async (connection) => {
+      await connection.run("BEGIN");
+      const progress = await load(connection, null, fill);
+      await connection.run(`${this.#storing("build", progress)}; COMMIT`);
+      return progress;
+    });
+  }
+
+  /** It can be repeated after a kill. Large tables go to the disk, compressed. */
+  endBuild(position: string): Promise<void> {
+    return this.#database.with({}, async (connection) => {
       await connection.run(`
-        INSERT INTO new_names VALUES (0, '', ${rootInode});
-        CREATE TABLE own.entries AS ${newEntries};
-        DROP TABLE new_names; DROP TABLE new_facts;
-        CREATE TABLE own.directories AS SELECT ${rootInode}::BIGINT AS ino, 0::BIGINT AS parent, '' AS path;
+        CREATE TABLE IF NOT EXISTS own.entries AS ${newEntries};
+        CREATE OR REPLACE TABLE own.directories AS SELECT ${rootInode}::BIGINT AS ino, 0::BIGINT AS parent, '' AS path;
         ${placeDirectories};
+        BEGIN;
+        DROP TABLE new_names; DROP TABLE new_facts; DROP TABLE own.build;
         ${views};
         CREATE TABLE own.mark AS
-          SELECT ${quoted(this.#version)} AS version, ${quoted(position)} AS position, 0::BIGINT AS complete_until_ms`);
+          SELECT ${quoted(this.#version)} AS version, ${quoted(position)} AS position, 0::BIGINT AS complete_until_ms;
+        COMMIT`);
     });
   }
 
   /** `fill` gives each name and inode once. Returns whether a row has changed. */
   change(mark: Mark, { hasNames, hasDirectories }: { hasNames: boolean; hasDirectories: boolean }, fill: Fill): Promise<boolean> {
     return this.#database.with({}, async (connection) => {
-      await load(connection, "TEMP TABLE", fill);
+      await connection.run(staging("TEMP TABLE"));
+      await load(connection, "temp", fill);
       await connection.run("BEGIN");
       if (hasDirectories) await connection.run(dropMovedDirectories);
       if (hasNames)
@@ -187,22 +224,6 @@ export class Tables {
       await connection.run("COMMIT");
       return hasNames || rowsChanged > 0;
     });
-  }
-
-  /** The stamp at the beginning of the last whole pass over all files with data. */
-  revisitedStamp(): Promise<string | null> {
-    return this.#database.with({}, async (connection) => {
-      await connection.run("CREATE TABLE IF NOT EXISTS own.revisited AS SELECT NULL::VARCHAR AS stamp");
-      const stamp = (await connection.runAndReadAll("FROM own.revisited")).getRows()[0]?.[0];
-      return typeof stamp === "string" ? stamp : null;
-    });
-  }
-
-  async setRevisitedStamp(stamp: string | null): Promise<void> {
-    const value = stamp === null ? "NULL" : quoted(stamp);
-    await this.#database.with({}, (connection) =>
-      connection.run(`CREATE OR REPLACE TABLE own.revisited AS SELECT ${value}::VARCHAR AS stamp`),
-    );
   }
 
   /** Files whose `stored` and `tier` can change without an event, by rising number. */

@@ -12,7 +12,7 @@ export function madeUpSource(names: readonly string[], bytes = 0): Source {
     namePage: async () => ({ parents: names.map(() => rootInode), names: [...names] as Name[], inos, last: null }),
     factPage: async () => ({ numbers: [rootInode, ...inos].flatMap(factsOf), acls: [], last: null }),
     changes: async (next) => ({ events: [], next, isGap: false, completeUntilMs: Date.now() }),
-    placeStamp: async () => "",
+    moves: async () => ({ counts: [0], inos: [], isGap: false, hasMore: false }),
     facts: async (wanted) => ({ numbers: wanted.flatMap(factsOf), acls: [] }),
   };
 }
