@@ -7,9 +7,11 @@
 import { CfsError, slicesOf } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { isCached, keepItemsMax, shardOf } from "@cfs/namespace";
-import type { Moment, PlacedDirent } from "@cfs/namespace";
+import type { KvState, Moment, PlacedDirent } from "@cfs/namespace";
+import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
+import type { CacheMarks } from "./cache-plan.ts";
 import { changeKeepIn } from "./kept-directories.ts";
 import type { ServerLeases } from "./server-leases.ts";
 
@@ -31,6 +33,7 @@ interface Facts {
 export type CacheFile = PlacedDirent & Facts;
 
 interface CacheCalls {
+  cacheMarks(): (CacheMarks | null)[];
   cacheFacts(inos: readonly InodeNumber[]): (Facts | null)[];
   removeCached(parent: InodeNumber, files: readonly CacheFile[]): Promise<CacheFile[]>;
 }
@@ -41,6 +44,10 @@ const root = { uid: 0, gid: 0, groups: null } as const;
 
 const msOf = (sec: number, nsec: number): number => sec * 1000 + nsec / 1e6;
 
+function marksOf({ figures, cacheCounters, keep }: KvState): CacheMarks | null {
+  return figures.areKept ? { ...cacheCounters.changes, settings: keep.settings.number } : null;
+}
+
 export class CacheFiles {
   readonly #parts: CacheFilesParts;
   readonly #callsOf: CallsOf<CacheCalls>;
@@ -50,9 +57,29 @@ export class CacheFiles {
   constructor(parts: CacheFilesParts) {
     this.#parts = parts;
     this.#callsOf = parts.shards.offer<CacheCalls>(
-      { cacheFacts: (inos) => inos.map((ino) => this.#factsOf(ino)), removeCached: (parent, files) => this.#remove(parent, files) },
+      {
+        cacheMarks: () => parts.shards.list.map(({ state }) => marksOf(state)),
+        cacheFacts: (inos) => inos.map((ino) => this.#factsOf(ino)),
+        removeCached: (parent, files) => this.#remove(parent, files),
+      },
       ["removeCached"],
     );
+  }
+
+  /** On the coordinator. Null under older rules, whose nodes would never answer. */
+  async marks(): Promise<CacheMarks | null> {
+    if (!this.#parts.shards.first.state.figures.areKept) return null;
+    const all = (await this.#callsOf.everywhere((calls) => calls.cacheMarks())).flat();
+    return all.every((marks) => marks !== null) ? sumOf(all) : null;
+  }
+
+  /** What the last walks of large caches have found, also those of earlier coordinators. */
+  savedWalks(): readonly number[] {
+    return this.#parts.shards.first.state.figures.get("caches")?.amounts ?? [];
+  }
+
+  saveWalks(amounts: readonly number[]): Promise<void> {
+    return this.#parts.shards.commit(0, { type: "changeFigures", kind: "caches", basis: [], amounts }, "the count of a cache was rejected");
   }
 
   /** A mount has opened a file of this node. */

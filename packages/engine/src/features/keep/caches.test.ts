@@ -51,6 +51,13 @@ test("the least recently used files go, and an open one stays until it is closed
   expect(await bed.check()).toEqual([]);
 });
 
+test("the marks count names and growth in caches, and nothing outside", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2, driveCount: 1 });
+  await withFiles(bed);
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 9_000 });
+  expect(await bed.engine.keep.cacheFiles.marks()).toEqual({ settings: 2, names: 7, resizes: 4, grownKib: 4_096 });
+});
+
 test("a file that is used after it was chosen stays", async () => {
   await using bed = await EngineBed.start({ shardCount: 2 });
   const { root, inos, left } = await withFiles(bed);
