@@ -37,6 +37,7 @@ const waitingScans = new Set(
     "derived/derived-scans.ts",
     "references/reference-pass.ts",
     "references/reference-state.ts",
+    "snapshots/ledger-state.ts",
     "feed/feed-state.ts",
     "feed/batch-reader.ts",
     "feed/event-places.ts",
