@@ -61,6 +61,8 @@ export class CommandRunner {
   /** The home shard of the command that runs, and whether the command has used another one. */
   #home = 0;
   #isCrossing = false;
+  /** The file of the last reap had extents. */
+  #isFreeing = false;
   /** The command that runs; null at all other times. */
   #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
   #terms: ChangeTerms | null = null;
@@ -233,6 +235,7 @@ export class CommandRunner {
    */
   reap(ino: InodeNumber): void {
     const command = { type: "reap", ino } as const;
+    this.#isFreeing = this.#state.peekInode(ino)?.inode?.hasExtents === true;
     try {
       this.apply(command);
     } catch (reason) {
@@ -247,7 +250,8 @@ export class CommandRunner {
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number, basis?: Basis): void {
     const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
-    const burden = payload === null ? (this.#isCrossing ? "crossing" : "none") : "payload";
+    const plain = command.type === "reap" && this.#isFreeing ? "freeing" : "none";
+    const burden = payload === null ? (this.#isCrossing ? "crossing" : plain) : "payload";
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
     this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer, basis);
   }

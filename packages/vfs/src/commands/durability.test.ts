@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { CfsError } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { Durability } from "./durability.ts";
+import { freeingShape, SendWindow } from "./send-window.ts";
 
 async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   let settled = false;
@@ -92,4 +94,15 @@ describe("Durability", () => {
   test("progress about what was never submitted is a bug", () => {
     expect(() => new Durability({ memoryBytesMax: 1 }).progress({ durableSeq: 1, availableBytes: 0 })).toThrow("submitted");
   });
+});
+
+test.each([300, 10_000])("an fsync finds half a second of deletes ahead of it, at %i files a second", (rate) => {
+  const clock = new ManualClock();
+  const durability = new Durability({ memoryBytesMax: 1 << 30, freeingWindow: new SendWindow(clock, freeingShape) });
+  for (let step = 0; step < 500; step++) {
+    while (durability.hasRoom) durability.submit(0, 0, false, "freeing");
+    clock.advance(10);
+    durability.progress({ durableSeq: durability.durableSeq + rate / 100, availableBytes: 0 });
+  }
+  expect((durability.lastSeq - durability.durableSeq) / rate).toBeCloseTo(0.5, 1);
 });

@@ -23,14 +23,14 @@ const commandMemoryBytes = 1024;
 /** The same on the wire. */
 const commandWireBytes = 128;
 
-/** What makes a command slow: it has a payload, or it needs several shards. */
-export type Burden = "none" | "payload" | "crossing";
+/** What makes a command slow: it has a payload, needs several shards, or frees extents. */
+export type Burden = "none" | "payload" | "crossing" | "freeing";
 
 /**
  * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
  * for so many commands.
  */
-export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
+export const countsMax: Readonly<Record<Exclude<Burden, "freeing">, number>> = { none: 8192, payload: 4096, crossing: 128 };
 
 /** Whether a wait includes this parked command. */
 export type Needs = (change: ParkedChange) => boolean;
@@ -57,6 +57,7 @@ export interface DurabilityOptions {
   readonly memoryBytesMax: number;
   readonly writeCountMax?: number;
   readonly window?: SendWindow | null;
+  readonly freeingWindow?: SendWindow;
   readonly remote?: Pick<Remote, "backlog">;
 }
 
@@ -64,6 +65,7 @@ export class Durability {
   readonly #memoryBytesMax: number;
   readonly #writeCountMax: number;
   readonly #window: SendWindow | null;
+  readonly #freeingWindow: SendWindow | undefined;
   readonly #remote: Pick<Remote, "backlog">;
   #epoch = 0;
   #lastSeq = 0;
@@ -71,7 +73,7 @@ export class Durability {
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
-  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0 };
+  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0, freeing: 0 };
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
@@ -88,6 +90,7 @@ export class Durability {
   constructor(options: DurabilityOptions) {
     this.#remote = options.remote ?? {};
     this.#window = options.window ?? null;
+    this.#freeingWindow = options.freeingWindow;
     this.#memoryBytesMax = options.memoryBytesMax;
     this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
   }
@@ -136,22 +139,22 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
-    const { none, payload, crossing } = this.#counts;
+    const { none, payload, crossing, freeing } = this.#counts;
     const backlog = this.#remote.backlog ?? null;
-    if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || none + payload + crossing > (backlog.operations || Infinity)))
+    if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || this.#submitted.length > (backlog.operations || Infinity)))
       return false;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
-      this.#wireBytes <= (this.#window?.bytes ?? Infinity) &&
-      none <= countsMax.none &&
+      this.#wireBytes <= (this.#window?.amount ?? Infinity) &&
+      none + freeing <= countsMax.none &&
+      freeing <= (this.#freeingWindow?.amount ?? Infinity) &&
       payload <= this.#writeCountMax &&
       crossing <= countsMax.crossing
     );
   }
 
   get #wireBytes(): number {
-    const { none, payload, crossing } = this.#counts;
-    return this.#memoryBytes - (none + payload + crossing) * (commandMemoryBytes - commandWireBytes);
+    return this.#memoryBytes - this.#submitted.length * (commandMemoryBytes - commandWireBytes);
   }
 
   /** The last command needs several shards, and is not durable yet. */
@@ -170,6 +173,7 @@ export class Durability {
     this.#submitted.push(item);
     this.#last = item;
     this.#window?.submitted(seq, this.#wireBytes);
+    if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
     return seq;
   }
 
@@ -218,6 +222,7 @@ export class Durability {
     }
     if (passedSeq <= this.#durableSeq) return;
     this.#durableSeq = passedSeq;
+    this.#freeingWindow?.progress(this.#durableSeq);
     this.#window?.progress(this.#durableSeq);
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
@@ -261,13 +266,14 @@ export class Durability {
     this.#submitted.takeAll();
     this.#roomWaiters = [];
     this.#window?.reset();
+    this.#freeingWindow?.reset();
     this.#epoch++;
     this.#lastSeq = 0;
     this.#changeSeq = 0;
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;
-    this.#counts = { none: 0, payload: 0, crossing: 0 };
+    this.#counts = { none: 0, payload: 0, crossing: 0, freeing: 0 };
     for (const waiter of waiters) waiter.reject(reason);
   }
 

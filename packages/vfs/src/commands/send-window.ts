@@ -7,9 +7,19 @@
  */
 import type { Clock } from "@cfs/core";
 
-const backlogMs = 1_000;
-const firstBytes = 2 << 20;
-const bytesMin = 256 << 10;
+/** The amounts are bytes, or commands of one kind. */
+export interface WindowShape {
+  readonly backlogMs: number;
+  readonly firstAmount: number;
+  readonly amountMin: number;
+}
+
+const wireShape: WindowShape = { backlogMs: 1_000, firstAmount: 2 << 20, amountMin: 256 << 10 };
+/**
+ * Deleted files that have extents. Each is a few bytes on the wire, but a server with a cold state
+ * reads a dozen records for it.
+ */
+export const freeingShape: WindowShape = { backlogMs: 500, firstAmount: 256, amountMin: 64 };
 /** A link can pass a small burst much faster than a stream. */
 const growthMax = 4;
 /** After so long without commands, the mount may be on another network. */
@@ -17,30 +27,33 @@ const idleMs = 5_000;
 
 export class SendWindow {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  bytes: number = firstBytes;
+  readonly #shape: WindowShape;
+  amount: number;
   /** The command that is timed, 0 for none, and what was on its way with it. */
   #seq = 0;
-  #aheadBytes = 0;
+  #aheadAmount = 0;
   /** When that command was submitted, or when the last one became durable. */
   #atMs = 0;
 
-  constructor(clock: Pick<Clock, "monotonicMs">) {
+  constructor(clock: Pick<Clock, "monotonicMs">, shape: WindowShape = wireShape) {
+    this.#shape = shape;
+    this.amount = shape.firstAmount;
     this.#clock = clock;
   }
 
-  /** `aheadBytes` includes the command. */
-  submitted(seq: number, aheadBytes: number): void {
+  /** `aheadAmount` includes the command. */
+  submitted(seq: number, aheadAmount: number): void {
     if (this.#seq !== 0) return;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#atMs > idleMs) this.bytes = Math.min(this.bytes, firstBytes);
-    [this.#seq, this.#aheadBytes, this.#atMs] = [seq, aheadBytes, nowMs];
+    if (nowMs - this.#atMs > idleMs) this.amount = Math.min(this.amount, this.#shape.firstAmount);
+    [this.#seq, this.#aheadAmount, this.#atMs] = [seq, aheadAmount, nowMs];
   }
 
   progress(durableSeq: number): void {
     if (this.#seq === 0 || durableSeq < this.#seq) return;
     const nowMs = this.#clock.monotonicMs();
-    const factor = Math.min(growthMax, backlogMs / (nowMs - this.#atMs));
-    this.bytes = Math.max(factor < 1 ? bytesMin : this.bytes, this.#aheadBytes * factor);
+    const factor = Math.min(growthMax, this.#shape.backlogMs / (nowMs - this.#atMs));
+    this.amount = Math.max(factor < 1 ? this.#shape.amountMin : this.amount, this.#aheadAmount * factor);
     [this.#seq, this.#atMs] = [0, nowMs];
   }
 
