@@ -42,6 +42,7 @@ export class Prefetcher {
   /** The store, for all reads that can be rehearsed. */
   readonly kv: OrderedKv;
   #rehearsal: Rehearsal | null = null;
+  #gathering: { readonly keys: Set<KvKey>; readonly loaded: Promise<void> } | null = null;
 
   constructor(store: OrderedKv) {
     this.kv = {
@@ -78,11 +79,25 @@ export class Prefetcher {
   async #loadFor<Item>(rehearsal: Rehearsal, items: readonly Item[], read: (item: Item) => unknown): Promise<void> {
     const { cold, loaded, missing } = rehearsal;
     for (let round = 0, left = items; left.length > 0 && round < roundsMax; round++) {
-      await load(cold, [...missing]);
+      await this.#loadTogether(cold, missing);
       for (const key of missing) loaded.add(key);
       missing.clear();
       left = this.#rehearse(rehearsal, left, read);
     }
+  }
+
+  /** Commands that come together miss the same blocks, and each way to a thread costs many reads. */
+  #loadTogether(cold: ColdReads, missing: ReadonlySet<KvKey>): Promise<void> {
+    if (this.#gathering === null) {
+      const keys = new Set<KvKey>();
+      const loaded = Promise.resolve().then(() => {
+        this.#gathering = null;
+        return load(cold, [...keys]);
+      });
+      this.#gathering = { keys, loaded };
+    }
+    for (const key of missing) this.#gathering.keys.add(key);
+    return this.#gathering.loaded;
   }
 
   /** Returns the items that lack a record. */

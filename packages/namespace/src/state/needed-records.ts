@@ -6,6 +6,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
 import type { BackReference } from "../dedupe/dedupe-records.ts";
 import { inSteps } from "../kv/prefetch.ts";
+import { dropAtOnceRegionsMax } from "../operations/remove-node.ts";
 import { refersBack } from "../references/reference-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import type { ReadableState } from "../snapshots/view.ts";
@@ -23,6 +24,8 @@ interface Need {
   readonly xattrName?: string;
   /** A change also looks at old versions and back references. */
   readonly isChange?: boolean;
+  /** A worker empties a large file later, and only a snapshot needs the bytes of a small one. */
+  readonly isDelete?: boolean;
 }
 
 interface Range {
@@ -40,15 +43,15 @@ function together(all: readonly Loading[]): Loading {
   return waits.length === 0 ? null : Promise.all(waits);
 }
 
-function readIn<Value>(state: KvState, { cut = live, isChange }: Need, read: (view: ReadableState) => Value): Value {
-  if (isChange === true && state.versions.newest > 0) read(state.at(state.versions.newest));
+function readIn<Value>(state: KvState, ino: InodeNumber, { cut = live, isChange }: Need, read: (view: ReadableState) => Value): Value {
+  if (isChange === true && state.versions.mayShow(ino)) read(state.at(state.versions.newest));
   return read(state.at(cut));
 }
 
 export function prefetchInodes(stateOf: StateOf, inos: readonly InodeNumber[], need: Need): Loading {
   const { withInline, xattrName = "" } = need;
   const read = (ino: InodeNumber, state: KvState): void =>
-    readIn(state, need, (view) => {
+    readIn(state, ino, need, (view) => {
       const inode = view.inode(ino);
       if (inode !== null && withInline === true) view.inline(inode);
       if (inode?.xattrNames.includes(xattrName) === true) view.xattr(ino, xattrName);
@@ -59,7 +62,7 @@ export function prefetchInodes(stateOf: StateOf, inos: readonly InodeNumber[], n
 /** The directory, the entry and its inode. */
 export function prefetchEntry(stateOf: StateOf, parent: InodeNumber, name: Name, need: Need): Loading {
   let ino: InodeNumber | undefined;
-  const read = (_name: Name, state: KvState): unknown => (ino = readIn(state, need, (view) => view.dirent(parent, name))?.ino);
+  const read = (_name: Name, state: KvState): unknown => (ino = readIn(state, parent, need, (view) => view.dirent(parent, name))?.ino);
   return inSteps(
     () => together([prefetchInodes(stateOf, [parent], need), stateOf(parent)?.prefetch([name], read) ?? null]),
     () => (ino === undefined ? null : prefetchInodes(stateOf, [ino], need)),
@@ -73,15 +76,17 @@ export function prefetchContent(stateOf: StateOf, { ino, offsetBytes, lengthByte
   const uses = new Map<string, BackReference>();
   let indexes: readonly number[] = [];
   const findRegions = (): void => {
-    const inode = readIn(state, need, (view) => (need.withInline === false ? view.inode(ino) : view.inodeWithInline(ino)));
+    const withInline = need.isDelete === true ? state.versions.mayShow(ino) : need.withInline;
+    const inode = readIn(state, ino, need, (view) => (withInline === false ? view.inode(ino) : view.inodeWithInline(ino)));
     if (inode?.hasExtents !== true) return;
     const begin = Math.floor(offsetBytes / regionBytes);
     const end = Math.ceil(Math.min(offsetBytes + lengthBytes, inode.sizeBytes) / regionBytes);
-    indexes = Array.from({ length: Math.min(end - begin, regionsMax) }, (_, at) => begin + at);
+    const isLeft = need.isDelete === true && inode.allocatedBytes > dropAtOnceRegionsMax * regionBytes;
+    if (!isLeft) indexes = Array.from({ length: Math.min(end - begin, regionsMax) }, (_, at) => begin + at);
     if ((need.cut ?? live) === live) state.findRegions(ino, { begin, end: begin + 1, countMax: 1, isBackward: false });
   };
   const findSegments = (index: number): void => {
-    for (const { source } of readIn(state, need, (view) => view.region(ino, index))?.extents ?? [])
+    for (const { source } of readIn(state, ino, need, (view) => view.region(ino, index))?.extents ?? [])
       if (source.kind === "chunk" && uses.size < usesMax) uses.set(`${source.segment} ${index}`, { segment: source.segment, ino, index });
   };
   const readSegment = (use: BackReference): void => {
@@ -122,7 +127,6 @@ export function prefetchCommand(stateOf: StateOf, command: ClientCommand): Loadi
       return together([content(source, sourceOffsetBytes, lengthBytes, { cut }), content(target, targetOffsetBytes, lengthBytes)]);
     }
     case "reap":
-      // Only a snapshot needs the bytes of a small file that goes.
-      return content(command.ino, 0, Infinity, { ...change, withInline: (stateOf(command.ino)?.versions.newest ?? 0) > 0 });
+      return content(command.ino, 0, Infinity, { ...change, isDelete: true });
   }
 }

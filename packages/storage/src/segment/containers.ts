@@ -422,25 +422,17 @@ export class Containers {
   }
 
   /** Gives the space of a fragment back. Harmless when it is gone already. */
-  free({ container, offsetBytes }: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
-    return this.#shrink(container, term, async () => {
-      await this.#files.use(container, (file) => this.#io.punch(file, offsetBytes, sizeBytes));
-      if (container < this.#finalBelow) this.#sealed.notePunch(container, offsetBytes, sizeBytes);
-    });
+  async free({ container, offsetBytes }: ContainerPlace, sizeBytes: number, term: WriterTerm): Promise<void> {
+    const isFinal = (): boolean => container < this.#finalBelow;
+    await this.#change(term, () => this.#sealed.punch(container, offsetBytes, sizeBytes, isFinal)).catch(nullIfMissing);
   }
 
   /** Cuts an old container to `usedBytes`, or removes it when nothing in it is used. */
   async trim(container: number, usedBytes: number, term: WriterTerm): Promise<void> {
     assert(Number.isSafeInteger(usedBytes) && usedBytes >= 0, "a container is cut to a known length");
-    await this.#shrink(container, term, () => {
-      this.#mustBeOld(container);
-      return this.#sealed.trim(container, usedBytes);
-    });
-  }
-
-  async #shrink(container: number, term: WriterTerm, work: () => Promise<void>): Promise<void> {
     await this.#change(term, async () => {
-      await work();
+      this.#mustBeOld(container);
+      await this.#sealed.trim(container, usedBytes);
       if (container < this.#finalBelow) await this.#sealed.settle(container);
     }).catch(nullIfMissing);
   }

@@ -92,3 +92,16 @@ test.each([true, false])("an emptied container is read only where an earlier sta
   expect([await free(0), await free(1, isRestarted)]).toEqual([[1], []]);
   expect(read.mock.calls.flatMap(([{ path }, { length }]) => (path.endsWith(".cfs") ? length : []))).toEqual(isRestarted ? [8192] : []);
 });
+
+test("frees that come together share one sync, and leave room for the requests of users", async () => {
+  const io = await driveWith();
+  const free = await sweptWith(io, 33);
+  const [punch, sync] = [io.punch.bind(io), vi.spyOn(io, "syncData")];
+  let [busyCount, busyMax] = [0, 0];
+  io.punch = (...range) => {
+    busyMax = Math.max(busyMax, ++busyCount);
+    return punch(...range).finally(() => busyCount--);
+  };
+  await Promise.all(Array.from({ length: 32 }, (_, at) => free(at)));
+  expect([sync.mock.calls.length, busyMax]).toEqual([1, 8]);
+});

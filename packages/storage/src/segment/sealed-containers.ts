@@ -7,6 +7,7 @@
  */
 import { blockBytes } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
+import { ByteBudget } from "./byte-budget.ts";
 import { nullIfMissing, sizesOf } from "./container-files.ts";
 import type { ContainerFiles } from "./container-files.ts";
 import { listContainers } from "./container-numbers.ts";
@@ -22,15 +23,21 @@ const slackBytes = blockBytes;
 const pieceBytes = 512 << 10;
 /** Punches are remembered for so many containers, and with so many bounds for each. */
 const [punchedMax, boundsMax] = [256, 256];
+/** Each punch or sync takes a slot of the ring and a thread, which the syncs of users need too. */
+const requestsMax = 8;
 const zeros = Buffer.alloc(pieceBytes);
 
 export class SealedContainers {
   readonly #io: Io;
   readonly #files: ContainerFiles;
   /** Since this start. The container with the latest punch comes last. */
-  readonly #punched = new Map<number, Bounds>();
+  readonly #punched = new Map<number, number[]>();
   /** Apart from the syncs of writes, so that no user waits for it. */
   readonly #punches: GroupSync = new GroupSync(async (container) => void (await this.#syncOrRemove(container).catch(nullIfMissing)));
+  readonly #requests = new ByteBudget(requestsMax);
+  /** All punches so far have ended. */
+  #allPunched: Promise<void> = Promise.resolve();
+  #gathering: { readonly containers: Set<number>; readonly settled: Promise<void> } | null = null;
 
   constructor(io: Io, files: ContainerFiles) {
     this.#io = io;
@@ -83,23 +90,47 @@ export class SealedContainers {
     }
   }
 
-  /** Makes a punch or a cut durable, and removes the container if nothing is left. */
+  /** `isFinal` is asked afterwards: a container that no sweep will visit is settled. */
+  async punch(container: number, offsetBytes: number, sizeBytes: number, isFinal: () => boolean): Promise<void> {
+    const punched = this.#requests.run(1, () => this.#files.use(container, (file) => this.#io.punch(file, offsetBytes, sizeBytes)));
+    const before = this.#allPunched;
+    this.#allPunched = punched.catch(() => undefined).then(() => before);
+    await punched;
+    if (!isFinal()) return;
+    this.#notePunch(container, offsetBytes, sizeBytes);
+    await this.settle(container);
+  }
+
+  /**
+   * Makes a punch or a cut durable, and removes the container if nothing is left. The punches that
+   * are under way share that sync.
+   */
   settle(container: number): Promise<void> {
-    this.#punches.unsynced.add(container);
-    return this.#punches.sync();
+    if (this.#gathering === null) {
+      const containers = new Set<number>();
+      const settled = this.#allPunched.then(() => {
+        this.#gathering = null;
+        for (const one of containers) this.#punches.unsynced.add(one);
+        return this.#punches.sync();
+      });
+      this.#gathering = { containers, settled };
+    }
+    this.#gathering.containers.add(container);
+    return this.#gathering.settled;
   }
 
   /** A large delete then removes its containers without a read. */
-  notePunch(container: number, offsetBytes: number, sizeBytes: number): void {
-    const bounds = joinBounds([...(this.#punched.get(container) ?? []), offsetBytes, offsetBytes + sizeBytes]);
+  #notePunch(container: number, offsetBytes: number, sizeBytes: number): void {
+    const bounds = this.#punched.get(container) ?? [];
+    const isLong = bounds.push(offsetBytes, offsetBytes + sizeBytes) > 2 * boundsMax;
     this.#punched.delete(container);
-    this.#punched.set(container, bounds.slice(0, boundsMax));
+    this.#punched.set(container, isLong ? joinBounds(bounds).slice(0, boundsMax) : bounds);
     if (this.#punched.size > punchedMax) this.#punched.delete(this.#punched.keys().next().value as number);
   }
 
   async #syncOrRemove(container: number): Promise<void> {
     const isEmpty = await this.#files.use(container, async (file) => {
-      await this.#io.syncData(file);
+      await this.#requests.run(1, () => this.#io.syncData(file));
       return this.#isEmpty(container, file);
     });
     if (isEmpty) await this.#files.remove(container);

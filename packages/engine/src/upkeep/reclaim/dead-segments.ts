@@ -39,7 +39,7 @@ const localFaults: ReadonlySet<ErrorCode> = new Set(["IO", "CORRUPT", "NO_SPACE"
 const retryMs = 60_000;
 const singlesInParallel = 8;
 
-function localFault(reason: unknown): CfsError {
+export function localFault(reason: unknown): CfsError {
   if (reason instanceof CfsError && localFaults.has(reason.code)) return reason;
   throw reason;
 }
@@ -69,9 +69,16 @@ export class DeadSegments {
     return Math.ceil((this.count * segmentStoredBytes) / Math.max(1, segments));
   }
 
+  /** A record that cannot be read keeps its fragments, and holds up no other. */
   #dead(id: SegmentId): Segment | null {
-    const segment = this.#shard.state.segment(id);
-    return segment?.liveBytes === 0 ? segment : null;
+    try {
+      const segment = this.#shard.state.segment(id);
+      return segment?.liveBytes === 0 ? segment : null;
+    } catch (reason) {
+      this.#parts.onFailure(localFault(reason));
+      this.queue.cursor.comeBackAt(this.#parts.clock.monotonicMs() + retryMs);
+      return null;
+    }
   }
 
   /** Begins the grace time of the next page. True if more are likely to follow. */

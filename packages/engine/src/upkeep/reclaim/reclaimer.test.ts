@@ -203,3 +203,15 @@ test.each([
   await bed.pass(70);
   expect([bed.state.usage().segments, await bed.problems()]).toEqual([0, []]);
 });
+
+test.each([
+  ["a dead segment", 3],
+  ["a segment of a large deleted file", 20],
+])("the undecodable record of %s holds up no other", async (_name, count) => {
+  const bed = new FreeingBed();
+  for (const ino of [bed.file(count), bed.file(3), bed.file(300)]) bed.remove(ino);
+  bed.restart();
+  bed.kv.write([{ key: segmentKey(id), value: Uint8Array.of(99) }]);
+  await bed.pass(20);
+  expect([bed.freed.size, bed.freed.has(id), bed.failures[0]?.code]).toEqual([count + 302, false, "CORRUPT"]);
+});

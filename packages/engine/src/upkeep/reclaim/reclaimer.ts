@@ -38,6 +38,8 @@ const creditEveryMs = 4_000;
 const entryBytes = 128;
 /** Shards whose leftovers of an ended session are dropped at once. */
 const shardsInParallel = 16;
+/** A page waits for two commits and several syncs. So many shards share these waits. */
+const roundsInParallel = 4;
 
 /** What the rounds know of one shard. It ends with the tenure. */
 interface Place {
@@ -80,7 +82,7 @@ export class Reclaimer {
     return this.#sum(({ dead }, { state }) => dead.sizeBytes + state.references.zombieBytes);
   }
 
-  /** One shard after the other. True: the next round should follow at once. */
+  /** True: the next round should follow at once. */
   async round(): Promise<boolean> {
     const { shards, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -96,7 +98,10 @@ export class Reclaimer {
     // Both queues of each shard get an equal share.
     const waitingMax = this.#parts.budget.workBytes / entryBytes / (2 * due.length);
     let hasMore = false;
-    for (const shard of due) if (!this.#isClosed && (await shard.turn(() => this.#roundOf(shard, waitingMax))) === true) hasMore = true;
+    // Before credit is earned, each further shard would only delay the first freed byte.
+    await inParallel(due, this.#credit > creditMin ? roundsInParallel : 1, async (shard) => {
+      if (!this.#isClosed && (await shard.turn(() => this.#roundOf(shard, waitingMax))) === true) hasMore = true;
+    });
     return hasMore;
   }
 
@@ -122,7 +127,7 @@ export class Reclaimer {
     const { appliedIndex, state } = shard;
     if (place.idleIndex === appliedIndex) return false;
     const { segmentLiveBytes } = state.usage();
-    const regionCount = await dropZombies(shard);
+    const regionCount = await dropZombies(shard, this.#parts.onFailure);
     if (regionCount === 0) place.idleIndex = appliedIndex;
     // What snapshots or clones keep can earn no credit.
     if (state.usage().segmentLiveBytes < segmentLiveBytes) this.#credit -= regionCount;

@@ -58,14 +58,21 @@ export class SegmentProof {
     const { references } = state;
     const asked = segments.filter(({ id }) => !this.#resting.has(id));
     const unneeded: SegmentId[] = [];
-    await state.prefetch(asked, ({ id }) => references.homesOf(id).map((region) => references.recount(region)));
+    // Homes have next to no cache, and stay as they are once their segment is dead.
+    const homes = new Map<SegmentId, RegionId[] | null>();
+    const homesOf = (id: SegmentId): RegionId[] | null => {
+      if (!homes.has(id)) homes.set(id, references.areKnown(id) ? references.homesOf(id) : null);
+      return homes.get(id) ?? null;
+    };
+    await state.prefetch(asked, ({ id }) => homesOf(id)?.map((region) => references.recount(region)));
     // The mark `isShared` lies in the record that is in doubt, so all are looked up.
     const referred = references.pass === "ended" ? await references.referredAmong(asked.map(({ id }) => id)) : null;
     await inParallel(asked, tablesInParallel, async (segment) => {
       const { id } = segment;
-      if (referred === null || !references.areKnown(id)) {
+      const own = homesOf(id);
+      if (referred === null || own === null) {
         if (await this.#isUnneededByTable(state, segment)) unneeded.push(id);
-      } else if (await isUsed(state, id, referred.has(id) ? references.usersOf(id) : [references.homesOf(id)])) this.#needed(id);
+      } else if (await isUsed(state, id, referred.has(id) ? references.usersOf(id) : [own])) this.#needed(id);
       else unneeded.push(id);
     });
     return unneeded;
