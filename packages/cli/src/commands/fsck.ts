@@ -14,18 +14,24 @@ import { exitByHealth, newCommand } from "./command.ts";
 
 interface FsckFlags extends ServerFlags {
   readonly repair?: true;
+  readonly resume?: true;
   readonly status?: true;
   readonly stop?: true;
 }
 
 /** True when everything agrees, or was made to. */
-export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<boolean> {
+export async function runFsck({ server, repair, resume }: FsckFlags, ui: Ui): Promise<boolean> {
   const findings = new Set<string>();
   let last: FsckProgress | null = null;
   return runJob(server, ui, async (admin) => {
     using bars = new PhaseBars(ui);
-    for await (const step of admin.fsck({ repair: repair ?? false, ...(last?.cursor && { cursor: last.cursor }) })) {
-      if (last === null && step.begunMs !== undefined) ui.note(`this is the check that began at ${new Date(step.begunMs).toISOString()}`);
+    for await (const step of admin.fsck({
+      repair: repair ?? false,
+      ...(resume && { resume }),
+      ...(last?.cursor && { cursor: last.cursor }),
+    })) {
+      if (last?.begunMs === undefined && step.begunMs !== undefined)
+        ui.note(`this is the check that began at ${new Date(step.begunMs).toISOString()}; it can miss later damage`);
       last = step;
       bars.update({ phase: step.phase, doneCount: step.itemsChecked, totalCount: step.itemsTotal || null });
       if (step.findings.length > 0) bars.clear();
@@ -44,7 +50,8 @@ export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<bo
     });
     return problemsFound === problemsRepaired;
   }).finally(() => {
-    if (last?.isInBackground === true) ui.note("the servers go on with the check; cfs fsck takes its result, and cfs fsck --stop ends it");
+    if (last?.isInBackground === true)
+      ui.note("the servers go on with the check; cfs fsck --resume takes its result, and cfs fsck --stop ends it");
   });
 }
 
@@ -55,7 +62,8 @@ async function showStatus({ server }: FsckFlags, ui: Ui): Promise<boolean> {
   ui.result({ isRunning, servers, silentNodes }, () => {
     for (const one of isRunning ? servers : []) ui.print(`server ${one.node}: ${shownText(formatItemProgress(one))}`);
     for (const node of silentNodes) ui.print(`server ${node} does not answer`);
-    if (!isRunning) ui.print(servers.length > 0 ? "the servers have ended their part; run cfs fsck for the result" : "no check is running");
+    if (!isRunning)
+      ui.print(servers.length > 0 ? "the servers have ended their part; run cfs fsck --resume for the result" : "no check is running");
   });
   return true;
 }
@@ -73,12 +81,14 @@ export function fsckCommand(ui: Ui, ended: Ended): Command {
     examples: [
       ["cfs fsck", "changes nothing; the exit code is 3 if there are problems"],
       ["cfs fsck --repair", "repair what can be repaired safely"],
+      ["cfs fsck --resume", "the result of a check that has ended without its command"],
       ["cfs fsck --status --json", "progress, rate and remaining time of a long check"],
       ["cfs fsck --stop", "end a check that goes on without its command"],
     ],
   })
     .addOption(serverOption())
     .option("--repair", "repair what can be repaired safely")
+    .addOption(new Option("--resume", "take the result that the servers have, however old it is").conflicts(["status", "stop"]))
     .addOption(new Option("--status", "only show how far the running check is").conflicts(["repair", "stop"]))
     .addOption(new Option("--stop", "end the check that runs in the background").conflicts("repair"))
     .action((flags: FsckFlags) => exitByHealth(ended, (flags.status ? showStatus : flags.stop ? stop : runFsck)(flags, ui)));

@@ -36,7 +36,7 @@ export function addRegion(run: CheckRun, file: FileRecords, entry: KvEntry): voi
     file.allocatedBytes += extent.lengthBytes;
     if (extent.source.kind === "reserved") run.counts.reservedBytes += extent.lengthBytes;
     else file.dataEnd = index * regionBytes + extent.offsetBytes + extent.lengthBytes;
-    addLogExtent(run, extent);
+    addLogExtent(run, entry.key, extent);
   }
 }
 

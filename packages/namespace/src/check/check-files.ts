@@ -50,7 +50,7 @@ interface Kind {
 const kinds: readonly Kind[] = [
   { letter: "I", add: (run, file, entry) => (file.inode = decodeOr(run, entry, decodeInode)) },
   { letter: "D", add: addEntry },
-  { letter: "F", add: (_run, file, { value }) => (file.inlineBytes = value.length) },
+  { letter: "F", limit: 2 * shortPage, add: (_run, file, { value }) => (file.inlineBytes = value.length) },
   { letter: "X", limit: shortPage, add: (_run, file, { key }) => file.xattrs.push(parseXattrKey(key).nameBytes) },
   { letter: "M", add: (run, file, entry) => (file.list = decodeOr(run, entry, decodeRuns)) },
   { letter: "E", add: addRegion },

@@ -1,6 +1,10 @@
 /** The counters of the runs of log entries agree with the extents that lie in the log. */
 import { decodeRegion, logRunCodec } from "../format/content-format.ts";
-import { kindRange, logRunKey, parseNumberKey } from "../format/keys.ts";
+import { kindRange, loggedParcelsKey, logRunKey, parseNumberKey, parseRegionKey } from "../format/keys.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
+import { hasHome } from "../references/homes.ts";
+import { loggedEntryOf } from "../references/logged-parcels.ts";
+import { decodeOrNull, homesCodec } from "../references/reference-format.ts";
 import type { Extent, LogRunUse } from "../state/records.ts";
 import { runOf } from "../state/records.ts";
 import { allRegionPages } from "./all-regions.ts";
@@ -8,8 +12,25 @@ import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, eachRecord, pagesOf } from "./stream.ts";
 import type { Stage } from "./stream.ts";
 
-export function addLogExtent({ counts, terms }: CheckRun, { lengthBytes, source }: Extent): void {
+const listsMax = 64;
+
+/** A run needs no list of its parcels, but one that it has must be whole. */
+function checkListed({ kv, loggedParcels, report }: CheckRun, id: number, regionKey: KvKey): void {
+  const key = loggedParcelsKey(id);
+  if (!loggedParcels.has(id)) {
+    if (loggedParcels.size === listsMax) loggedParcels.clear();
+    loggedParcels.set(id, decodeOrNull(homesCodec, kv.get(key)));
+  }
+  const list = loggedParcels.get(id) ?? null;
+  if (list === null || hasHome(list, loggedEntryOf(parseRegionKey(regionKey)))) return;
+  loggedParcels.set(id, null);
+  report("logRun", id, "its list for the packer lacks a file", { kind: "queue", key, deltas: [] });
+}
+
+export function addLogExtent(run: CheckRun, regionKey: KvKey, { lengthBytes, source }: Extent): void {
   if (source.kind !== "log") return;
+  const { counts, terms } = run;
+  checkListed(run, runOf(source.entryIndex), regionKey);
   counts.journalLiveBytes += lengthBytes;
   terms.logRuns.add(runOf(source.entryIndex), 0, 0, 1);
   terms.logRuns.add(runOf(source.entryIndex), 1, 0, lengthBytes);

@@ -32,7 +32,7 @@ function checkVersions(run: CheckRun, page: readonly KvEntry[]): void {
     if (old?.key.startsWith("I") === true) decodeOr(run, old, decodeInode);
     if (old?.key.startsWith("D") === true) decodeOr(run, old, decodeDirent);
     const region = old?.key.startsWith("E") === true ? decodeOr(run, old, decodeRegion) : null;
-    for (const extent of region?.extents ?? []) addLogExtent(run, extent);
+    for (const extent of region?.extents ?? []) addLogExtent(run, key, extent);
     run.terms.versions.add(hashOfKey(key), Number(region !== null && hasLogExtents(region)), cut, 1);
   }
 }

@@ -10,6 +10,7 @@ import { superblockKey } from "../format/keys.ts";
 import { decodeSuperblock } from "../format/system-format.ts";
 import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
 import type { MendItem } from "../operations/mend.ts";
+import type { Homes } from "../references/homes.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Superblock, Usage } from "../state/records.ts";
 import type { Terms } from "./balance.ts";
@@ -61,6 +62,8 @@ export interface CheckRun {
   readonly counts: Record<CountName, number>;
   readonly terms: Readonly<Record<BalanceName, Terms>>;
   readonly links: Terms;
+  /** The lists that were read last, by run of the log. Null: there is none, or it was reported. */
+  readonly loggedParcels: Map<number, Homes | null>;
   readonly report: (what: string, id: string | number, message: string, ...mends: readonly ProblemMend[]) => void;
   /** A problem was not listed, so a second look need not go on. */
   readonly isFull: () => boolean;

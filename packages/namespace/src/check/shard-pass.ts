@@ -19,6 +19,7 @@ import { checkExtents } from "./check-extents.ts";
 import { checkFiles } from "./check-files.ts";
 import { checkKeepSums, keepStages } from "./check-keep.ts";
 import { logRunStage, lookAtLogRuns } from "./check-log-runs.ts";
+import { queueStage } from "./check-queues.ts";
 import { lookAtQuotas, quotaStages } from "./check-quotas.ts";
 import { lookAtSegments } from "./check-segments.ts";
 import { checkSessions } from "./check-sessions.ts";
@@ -32,7 +33,7 @@ import { recordAt } from "./stream.ts";
 import type { Stage } from "./stream.ts";
 
 /** Raise it with each change of the stages, counts or terms. A stored pass then begins again. */
-export const passVersion: number = 1;
+export const passVersion: number = 2;
 
 const stages: readonly Stage[] = [
   checkFiles,
@@ -41,6 +42,7 @@ const stages: readonly Stage[] = [
   ...derivedStages,
   ...versionStages,
   logRunStage,
+  queueStage,
   ...dedupeStages,
   ...trashStages,
   ...keepStages,
@@ -110,6 +112,7 @@ export class ShardPass {
       ...parts,
       superblock,
       limits: list.limits,
+      loggedParcels: new Map(),
       counts: byName(countNames, (at) => begun.counts[at] ?? 0),
       terms: byName(balanceNames, (at) => new Balance(begun.balances[at])),
       links: { add: (ino, kind, detail, amount) => links[shardOf(ino as InodeNumber, links.length)]?.add(ino, kind, detail, amount) },

@@ -20,6 +20,12 @@ export interface FigureStateParts {
 const figuresKey = (kind: FigureKind): KvKey => `v\x01${String.fromCharCode(figureKinds.indexOf(kind))}`;
 const fewRecords = 8;
 
+export const figuresRange: { readonly begin: KvKey; readonly end: KvKey } = { begin: "v\x01", end: "v\x02" };
+
+export function figureKindOf(key: KvKey): FigureKind | undefined {
+  return figureKinds.find((kind) => figuresKey(kind) === key);
+}
+
 export class FigureState {
   readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #state: FigureStateParts["state"];
@@ -37,6 +43,11 @@ export class FigureState {
 
   get(kind: FigureKind): Figures | null {
     return this.areKept ? this.#figures.get(kind) : null;
+  }
+
+  /** Its worker counts again. */
+  forget(kind: FigureKind): void {
+    this.#figures.set(kind, null);
   }
 
   set({ kind, basis, amounts }: ChangeFigures): void {

@@ -12,7 +12,7 @@
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *                                                          V|node|seq8    a line of a node's audit log
  *     L|index8             payload that a restore brought  Q, Qs          S3 tier: settings, stamps
- *     l|…, m|…             S3 tier: tier/tier-lists.ts     Q|queue1|name  its tasks
+ *     l|…, m|…             S3 tier: tier/tier-lists.ts     Q|queue1|name  its tasks; Qc their checksum
  *     N|ino8|level1|n4     bitmap of regions, if M says so
  *     H|cut4|key           old value of I, F, D, X or E   k              the cuts that are kept
  *     Y|key                the cuts of its old values     s|name         snapshot

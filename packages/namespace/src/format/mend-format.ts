@@ -18,6 +18,7 @@
  *     waitingFiles    | delta s |
  *     derivedKey      | key latin1 |
  *     derivedSum      | key latin1 | mendCount v | count v | delta s | … |
+ *     queue           | key latin1 | count v | delta s | … |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import { readSum, writeSum } from "../derived/derived-format.ts";
@@ -47,6 +48,7 @@ const kinds = [
   "derivedKey",
   "derivedSum",
   "ifUnchanged",
+  "queue",
 ] as const satisfies readonly MendItem["kind"][];
 
 function writeDeltas(writer: ByteWriter, deltas: readonly ChunkDelta[]): void {
@@ -97,6 +99,8 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
       return writer.latin1(item.key);
     case "derivedSum":
       return writeSum(writer.latin1(item.key), item.difference);
+    case "queue":
+      return writer.latin1(item.key).list(item.deltas, writeSigned);
     case "counters":
       return writer.varint(item.nextInodeCount).varint(item.nextSegment);
   }
@@ -145,6 +149,8 @@ function readItem(reader: ByteReader): MendItem {
       return { kind, key: reader.latin1() };
     case "derivedSum":
       return { kind, key: reader.latin1(), difference: readSum(reader) };
+    case "queue":
+      return { kind, key: reader.latin1(), deltas: readList(reader, reader.varint(), readSigned) };
     case "counters":
       return { kind, nextInodeCount: reader.varint(), nextSegment: reader.varint() };
   }

@@ -76,10 +76,10 @@ function coldReadsBelow(cold: ColdReads, prefix: KvKey): ColdReads {
 async function scanBelow(
   kv: Pick<KvReader, "scan">,
   prefix: KvKey,
-  { begin, end, limit }: KvRange,
+  range: KvRange,
   onRead: SnapshotKv["onRead"],
 ): Promise<readonly KvEntry[]> {
-  const entries = await kv.scan({ begin: prefix + begin, end: prefix + end, limit });
+  const entries = await kv.scan({ ...range, begin: prefix + range.begin, end: prefix + range.end });
   onRead?.(entries.length);
   return entries.map(({ key, value }) => ({ key: key.slice(prefix.length), value }));
 }

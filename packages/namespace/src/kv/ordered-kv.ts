@@ -26,6 +26,8 @@ export interface KvRange {
   readonly end: KvKey;
   /** 1 to 10,000 entries. */
   readonly limit: number;
+  /** A hint that nobody needs these entries again soon, so they need not enter a cache. */
+  readonly isOnce?: boolean;
 }
 
 /** Both are only hints: what `get` returns does not depend on them. */

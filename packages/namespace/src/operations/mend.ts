@@ -24,6 +24,8 @@ import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import { markShared } from "../snapshots/ledger-state.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { mendQueue } from "./mend-queue.ts";
+import type { QueueMend } from "./mend-queue.ts";
 
 /** Numbers on disk follow this order: names are only added, at the end. */
 export const usageNames: readonly (keyof Usage)[] = [
@@ -45,6 +47,7 @@ export interface ChunkDelta {
 export type MendItem =
   | DedupeMend
   | DerivedMend
+  | QueueMend
   | { readonly kind: "usage"; readonly name: keyof Usage; readonly delta: number }
   | {
       readonly kind: "inode";
@@ -103,7 +106,7 @@ export function mend(state: State, command: Mend): Outcome {
     const inode = state.inode(ino);
     if (inode === null || placeMarkOf(inode) !== mark) return done;
   }
-  if (command.items.length === 0 || command.items.some(({ kind }) => kind !== "derivedKey" && kind !== "derivedSum"))
+  if (command.items.length === 0 || command.items.some(({ kind }) => kind !== "derivedKey" && kind !== "derivedSum" && kind !== "queue"))
     content?.feed.add({ kind: "repaired" });
   if (lost.length + conditions.length === command.items.length) {
     for (const { ino } of lost) reconnect(state, ino);
@@ -141,6 +144,8 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
     case "derivedKey":
     case "derivedSum":
       return content.derived.mend(item);
+    case "queue":
+      return mendQueue(content, item);
     case "counters":
       return mendCounters(content, item);
     case "reconnect":

@@ -7,7 +7,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { loggedParcelsKey } from "../format/keys.ts";
-import type { OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvKey, OrderedKv } from "../kv/ordered-kv.ts";
 import { parcelOf } from "../rests/rest-format.ts";
 import type { Parcel } from "../rests/rest-format.ts";
 import { RecordCache } from "../state/record-cache.ts";
@@ -24,6 +24,14 @@ export interface LoggedParcelsParts {
 /** About 10 KB. Writes that are scattered more widely lose their list. */
 const parcelsMax = 2_048;
 const listsCached = 4;
+
+export const loggedParcelsRange: { readonly begin: KvKey; readonly end: KvKey } = { begin: "R\x04", end: "R\x05" };
+
+/** What a list has for the parcel of this region. */
+export function loggedEntryOf(region: RegionId): RegionId {
+  const { ino, part } = parcelOf(region.ino, region.index);
+  return { ino: (ino + 1) as InodeNumber, index: part };
+}
 
 export class LoggedParcels {
   readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
@@ -46,8 +54,7 @@ export class LoggedParcels {
   note(run: number, region: RegionId): void {
     if (!this.#state.references.areKept) return;
     const list = this.#lists.get(run) ?? (this.#state.logRun(run) === null ? [] : null);
-    const { ino, part } = parcelOf(region.ino, region.index);
-    const entry = { ino: (ino + 1) as InodeNumber, index: part };
+    const entry = loggedEntryOf(region);
     if (list === null || hasHome(list, entry)) return;
     addHome(list, entry);
     this.#lists.set(run, list.reduce((sum, { begin, end }) => sum + end - begin, 0) > parcelsMax ? null : list);

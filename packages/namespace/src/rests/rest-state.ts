@@ -18,8 +18,11 @@ import type { Outcome, State } from "../state/state.ts";
 import { atRest, parcelCodec, parcelOf, queueOff, restHeadCodec, restSlots } from "./rest-format.ts";
 import type { ChangeRests, ListedParcel, Parcel, ParcelRecord, RestBytes, RestHead } from "./rest-format.ts";
 
-const headKey: KvKey = "c\x01";
-const recordKey = ({ ino, part }: Parcel): KvKey => `c\x02${big8(ino)}${big4(part)}`;
+export const restHeadKey: KvKey = "c\x01";
+/** The records and the lists. */
+export const parcelRange: { readonly begin: KvKey; readonly end: KvKey } = { begin: "c\x02", end: "c\x04" };
+export const restSumNames: readonly (keyof RestBytes)[] = ["waitingBytes", "dueBytes", "blockedBytes"];
+export const recordKey = ({ ino, part }: Parcel): KvKey => `c\x02${big8(ino)}${big4(part)}`;
 const slotKey = (slot: number): KvKey => `c\x03${big8(slot)}`;
 const listKey = (slot: number, { ino, part }: Parcel): KvKey => `${slotKey(slot)}${big8(ino)}${big4(part)}`;
 const listKeyLength = 22;
@@ -30,6 +33,17 @@ const recordsCached = 32;
 function slotsOf({ dueSec, isReady, isRetried }: ParcelRecord): number[] {
   const { never, ready, retried } = restSlots;
   return [...(dueSec < never ? [dueSec] : []), ...(isReady ? [ready] : []), ...(isRetried ? [retried] : [])];
+}
+
+export function listKeysOf(parcel: Parcel, record: ParcelRecord): KvKey[] {
+  return slotsOf(record).map((slot) => listKey(slot, parcel));
+}
+
+/** Of a key in `parcelRange`; null if it is damaged. */
+export function parcelOfKey(key: KvKey): Parcel | null {
+  const parcel = { ino: number8(key, key.length - 12), part: number4(key, key.length - 4) };
+  const isWhole = key === recordKey(parcel) || key === listKey(number8(key, 2), parcel);
+  return isWhole && Number.isSafeInteger(parcel.ino) ? parcel : null;
 }
 
 export class RestState {
@@ -47,7 +61,7 @@ export class RestState {
     this.#records = new RecordCache(parts.kv, { keyOf, ...parcelCodec }, recordsCached);
     this.#lists = new RecordCache<KvKey, true>(parts.kv, { keyOf, encode: () => new Uint8Array(0), decode: () => true }, 2);
     this.caches = [this.#heads, this.#records, this.#lists];
-    this.#head = this.#heads.get(headKey) ?? queueOff;
+    this.#head = this.#heads.get(restHeadKey) ?? queueOff;
   }
 
   get head(): RestHead {
@@ -105,7 +119,22 @@ export class RestState {
   }
 
   #setHead(change: Partial<RestHead>): void {
-    this.#heads.set(headKey, (this.#head = { ...this.#head, ...change }));
+    this.#heads.set(restHeadKey, (this.#head = { ...this.#head, ...change }));
+  }
+
+  /** The key goes, and its parcel is due with a whole record. */
+  mendEntry(key: KvKey): void {
+    const parcel = parcelOfKey(key);
+    if (parcel === null || key !== recordKey(parcel)) this.#lists.set(key, null);
+    if (parcel === null) return;
+    const old = this.recordOf(parcel);
+    this.#set(parcel, old, { ...old, dueSec: 0, changeCount: old.changeCount + 1 });
+  }
+
+  /** A parcel may be lost as a whole, so the walk begins again. */
+  mendSums(deltas: readonly number[]): void {
+    for (const [at, name] of restSumNames.entries())
+      this.#setHead({ stamp: 0, [name]: Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, this.#head[name] + (deltas[at] ?? 0))) });
   }
 
   change({ stamp, walk, noted, reviews }: ChangeRests): void {

@@ -25,8 +25,8 @@ export interface FrozenStateParts {
   readonly drain: () => KvWrite[];
 }
 
-/** No check reads the feed, the audit log, or the records of trust, tier, scrub and mover. */
-const unreadLetters = "WVKQcd";
+/** No check reads the feed, the audit log, or the records of trust and of the comparison. */
+const unreadLetters = "WVKd";
 
 function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
   return one === null || other === null ? one === other : Buffer.compare(one, other) === 0;

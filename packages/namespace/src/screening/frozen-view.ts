@@ -20,7 +20,7 @@ async function pageOf({ kv, windows }: ViewParts, id: number, range: KvRange): P
   const endOf = (page: readonly KvEntry[], end: KvKey): KvKey => (page.length < limit ? end : keyAfter((page.at(-1) as KvEntry).key));
   const window = windows.open();
   try {
-    const stored = await kv.scan(range);
+    const stored = await kv.scan({ ...range, isOnce: true });
     const oldRange = { begin: prefix + begin, end: prefix + endOf(stored, range.end), limit };
     const saved = await kv.scan(oldRange);
     const oldEnd = endOf(saved, oldRange.end);

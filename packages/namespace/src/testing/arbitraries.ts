@@ -419,6 +419,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
   fc.tuple(fc.string(), fc.array(fc.integer().filter(Boolean)), safe).map(([key, amounts, mendCount]) => ({
     type: "mend" as const,
     items: [
+      { kind: "queue" as const, key, deltas: amounts },
       { kind: "derivedKey" as const, key },
       { kind: "derivedSum" as const, key, difference: { amounts, mendCount } },
     ],

@@ -2,14 +2,17 @@
  * The durable queues of the S3 tier. The command that causes a task writes it.
  *
  *     Q|queue1|name  →  | version 1 | round v | count v | number v … |               v = varint
+ *     Qc             →  the same, with one number: the checksum of the tasks for policies
  *
  * Invariant: a task only says where to look. Its worker judges by the records, so a wrong task does
  * no harm, and a damaged one reads as a new one. No recovery point has them.
  */
 import { CfsError } from "@cfs/core";
 import type { ByteReader, InodeNumber, SegmentId } from "@cfs/core";
+import { hashOfKey, mix } from "../check/balance.ts";
 import { big8, tierKey } from "../format/keys.ts";
 import { recordCodec } from "../format/record-codec.ts";
+import type { RecordCodec } from "../format/record-codec.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { rulesWithTierQueues } from "../rules-version.ts";
 import { scanCache } from "../state/kv-scan.ts";
@@ -34,6 +37,14 @@ export type TierQueue = (typeof tierQueues)[number];
 export const rootsMark = "roots";
 /** Some inode of the file system has had a policy, so moves and segments are queued too. */
 export const watchMark = "watch";
+/** A check has missed a task. Its policy can lie in any shard, so all must search again. */
+export const lostMark = "lost";
+
+export const taskRange: { readonly begin: KvKey; readonly end: KvKey } = {
+  begin: `${tierKey}\0`,
+  end: tierKey + String.fromCharCode(tierQueues.length),
+};
+export const taskSumKey: KvKey = `${tierKey}c`;
 
 export interface TaskId {
   readonly queue: TierQueue;
@@ -58,7 +69,7 @@ export interface TierTasksParts extends StoreParts {
   readonly state: Pick<ContentState, "superblock">;
 }
 
-const codec = recordCodec<TaskValue>(
+export const taskCodec: RecordCodec<TaskValue> = recordCodec<TaskValue>(
   "a task of the tier",
   (writer, { round, numbers }) => writer.varint(round).varints(numbers),
   (reader: ByteReader) => ({ round: reader.varint(), numbers: reader.varints() }),
@@ -67,7 +78,7 @@ const roundsMax = 2 ** 32;
 
 function decode(bytes: Uint8Array): TaskValue {
   try {
-    return codec.decode(bytes);
+    return taskCodec.decode(bytes);
   } catch (reason) {
     if (!(reason instanceof CfsError)) throw reason;
     return { round: 0, numbers: [] };
@@ -76,6 +87,17 @@ function decode(bytes: Uint8Array): TaskValue {
 
 function taskKey({ queue, name }: TaskId): KvKey {
   return `${tierKey}${String.fromCharCode(tierQueues.indexOf(queue))}${name}`;
+}
+
+const policyMarks = [rootsMark, watchMark].map((name) => taskKey({ queue: "marks", name }));
+
+/**
+ * Its share of the checksum. No other record tells that a task for a policy is lost. Blobs have
+ * their patrol, and bookmarks go round.
+ */
+export function weightOfTask(key: KvKey, numbers: readonly number[]): number {
+  const isForPolicy = key.charCodeAt(1) >= tierQueues.indexOf("inodes") || policyMarks.includes(key);
+  return isForPolicy ? 1 + (numbers.reduce(mix, mix(1, hashOfKey(key))) >>> 8) : 0;
 }
 
 export function taskName(number: InodeNumber | SegmentId): string {
@@ -98,7 +120,7 @@ export class TierTasks {
 
   constructor(parts: TierTasksParts) {
     this.#parts = parts;
-    this.#tasks = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, encode: codec.encode, decode }, 32);
+    this.#tasks = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, encode: taskCodec.encode, decode }, 32);
     this.caches = [this.#tasks];
   }
 
@@ -129,14 +151,37 @@ export class TierTasks {
     const { queue, name, numbers } = change;
     if (change.kind === "addTask") this.#add(queue, name, numbers);
     else if (this.#tasks.get(taskKey(change))?.round === change.round)
-      this.#tasks.set(taskKey(change), numbers.length === 0 ? null : { round: change.round, numbers });
+      this.#set(taskKey(change), numbers.length === 0 ? null : { round: change.round, numbers });
     if (queue === "marks") this.#isWatching = null;
   }
 
   #add(queue: TierQueue, name: string, numbers: readonly number[] = []): void {
     const key = taskKey({ queue, name });
-    this.#tasks.set(key, { round: ((this.#tasks.get(key)?.round ?? 0) + 1) % roundsMax, numbers });
+    this.#set(key, { round: ((this.#tasks.get(key)?.round ?? 0) + 1) % roundsMax, numbers });
     this.#empty.delete(queue);
+  }
+
+  /** The checksum begins with the first mark, before which there are no tasks for policies. */
+  #set(key: KvKey, value: TaskValue | null): void {
+    const old = this.#tasks.get(key);
+    const delta = (value === null ? 0 : weightOfTask(key, value.numbers)) - (old === null ? 0 : weightOfTask(key, old.numbers));
+    const isFirst = policyMarks.includes(key) && policyMarks.every((mark) => this.#tasks.get(mark) === null);
+    if (delta !== 0 && (isFirst || this.#tasks.get(taskSumKey) !== null)) this.#addToSum(delta);
+    this.#tasks.set(key, value);
+  }
+
+  #addToSum(delta: number): void {
+    this.#tasks.set(taskSumKey, { round: 0, numbers: [((this.#tasks.get(taskSumKey)?.numbers[0] ?? 0) + delta) >>> 0] });
+  }
+
+  mendSum(delta: number): void {
+    this.#addToSum(delta);
+    this.#add("marks", lostMark);
+  }
+
+  /** A damaged task is stored as it reads: as a new one. */
+  mendTask(key: KvKey): void {
+    this.#tasks.set(key, this.#tasks.get(key));
   }
 
   /** The segment is about to get a new record, or to lose it. */

@@ -305,6 +305,7 @@ export class Metrics {
     );
     this.#set.gauge("cfs_degraded_bytes", "File data that lacks a fragment", () => overview.census.degradedBytes);
     this.#set.gauge("cfs_unreadable_bytes", "File data with too few fragments", () => overview.census.unreadableBytes);
+    this.#set.gauge("cfs_doubtful_bytes", "File data that may have too few fragments", () => overview.census.doubtfulBytes);
     this.#set.gauge("cfs_rebuild_remaining_bytes", "Data that has to be rebuilt or moved", () => overview.progress?.remainingBytes ?? 0);
   }
 

@@ -175,7 +175,7 @@ export class MirroredKv implements SnapshotKv {
       // Both are as of this moment: the engine's iterator is made before the first wait.
       const pending = this.#pending.range(range);
       const deletedCount = pending.reduce((count, entry) => (entry.value === null ? count + 1 : count), 0);
-      const stored = await engine.scan(range.begin, range.end < keyEnd ? range.end : keyEnd, range.limit + deletedCount);
+      const stored = await engine.scan(range.begin, range.end < keyEnd ? range.end : keyEnd, range.limit + deletedCount, range.isOnce);
       return overlay(stored, pending, range.limit);
     });
   }

@@ -192,8 +192,18 @@ export class RocksEngine {
   }
 
   /** Up to `limit` entries of [begin, end) as of the call, in order. `end` is at most `keyEnd`. */
-  scan(begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
-    return this.#db.scan(begin, end, limit);
+  scan(begin: KvKey, end: KvKey, limit: number, isOnce = false): Promise<KvEntry[]> {
+    return isOnce ? this.#scanOnce(begin, end, limit) : this.#db.scan(begin, end, limit);
+  }
+
+  /** The scan of a snapshot leaves the cache as it is. */
+  async #scanOnce(begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
+    const snapshot = this.snapshot();
+    try {
+      return await snapshot.scan(begin, end, limit);
+    } finally {
+      await snapshot.close();
+    }
   }
 
   page(request: RocksPageRequest): Promise<RocksPage> {

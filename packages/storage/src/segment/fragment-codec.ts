@@ -20,7 +20,7 @@ export interface FragmentHeader {
 
 export interface FragmentCodec {
   /** CORRUPT when the page is not a fragment header of a known version with a right checksum. The result holds no view of the page. */
-  decodeHeader(page: Uint8Array): FragmentHeader;
+  decodeHeader(page: Uint8Array, withChecksums?: boolean): FragmentHeader;
   verifyBlocks(blocks: Uint8Array, checksums: Uint8Array, firstBlock: number, blockCount: number): boolean;
   /** Rebuilds fragment `wanted` into `target` from at least k of `present` (k+m entries, null where missing), all of one length. */
   rebuild(k: number, m: number, present: readonly (Uint8Array | null)[], wanted: number, target: Uint8Array): void;

@@ -121,8 +121,8 @@ export function decodeFragmentHeader(bytes: Uint8Array, checksum: Checksum): Fra
   const flaw = flawOf(header);
   if (flaw !== null) throw new CfsError("CORRUPT", flaw);
   const blockCount = header.fragmentBytes / blockBytes;
-  const unused = [page.subarray(56, 64), page.subarray(96, crcsOffset), page.subarray(crcsOffset + blockCount * 4, pageCrcOffset)];
-  if (page.readUInt16LE(6) !== headerBytes || page.readUInt32LE(52) !== blockCount || unused.some((part) => !isZero(part))) {
+  const isPadded = isZero(page, 56, 64) && isZero(page, 96, crcsOffset) && isZero(page, crcsOffset + blockCount * 4, pageCrcOffset);
+  if (page.readUInt16LE(6) !== headerBytes || page.readUInt32LE(52) !== blockCount || !isPadded) {
     throw new CfsError("CORRUPT", "a fragment header holds bytes that version 1 does not write");
   }
   return header;
@@ -136,8 +136,8 @@ export function claimedSegment(blocks: Buffer, at: number): number {
 
 const zeros: Buffer = Buffer.alloc(headerBytes);
 
-function isZero(part: Buffer): boolean {
-  return part.equals(zeros.subarray(0, part.length));
+function isZero(page: Buffer, begin: number, end: number): boolean {
+  return page.compare(zeros, begin, end, begin, end) === 0;
 }
 
 /** One contiguous part of one data fragment's payload. */

@@ -57,11 +57,15 @@ export class FragmentHeaders<Segment extends ReadSegment> {
   }
 
   /** As `load`, for a check of all fragments, which must not push out the headers of readers. */
-  async read(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
+  verify(segment: Segment, index: number): Promise<unknown> {
+    return this.#read(segment, index, false);
+  }
+
+  async #read(segment: Segment, index: number, withChecksums: boolean, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
     const page = await (coming ?? this.#source.fetch(segment, index, 0, blockBytes));
     let header: FragmentHeader;
     try {
-      header = this.#codec.decodeHeader(page.subarray(0, blockBytes));
+      header = this.#codec.decodeHeader(page.subarray(0, blockBytes), withChecksums);
     } finally {
       if (coming === undefined) this.#source.give(page);
     }
@@ -70,7 +74,7 @@ export class FragmentHeaders<Segment extends ReadSegment> {
   }
 
   async #load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
-    const header = await this.read(segment, index, coming);
+    const header = await this.#read(segment, index, true, coming);
     if (this.#known.size >= segmentsMax) this.#known.delete(this.#known.keys().next().value as number);
     const headers = this.#known.get(segment.id) ?? [];
     headers[index] = header;

@@ -3,8 +3,10 @@ import { crc32c, fragmentCrcs, fragmentHeaderBytes, rebuild, sealFragment, verif
 import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
 import { decodeFragmentHeader } from "./fragment-format.ts";
 
+const noChecksums = new Uint8Array(0);
+
 export const nativeCodec: FragmentCodec = {
-  decodeHeader(page: Uint8Array): FragmentHeader {
+  decodeHeader(page: Uint8Array, withChecksums = true): FragmentHeader {
     // An object with buffers from native code costs more than decoding it here.
     const header = decodeFragmentHeader(page, crc32c);
     return {
@@ -18,7 +20,7 @@ export const nativeCodec: FragmentCodec = {
       segmentBytes: header.segmentBytes,
       tableBytes: header.tableBytes,
       tableHash: header.tableHash,
-      checksums: new Uint8Array(fragmentCrcs(page, header.fragmentBytes)),
+      checksums: withChecksums ? new Uint8Array(fragmentCrcs(page, header.fragmentBytes)) : noChecksums,
     };
   },
 

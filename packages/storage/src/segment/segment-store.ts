@@ -316,7 +316,7 @@ export class SegmentStore extends StoreDrives {
    * is wrong.
    */
   async checkHeader(segment: Segment, index: number): Promise<void> {
-    await this.#reader.headers.read(segment, index);
+    await this.#reader.headers.verify(segment, index);
   }
 
   /**

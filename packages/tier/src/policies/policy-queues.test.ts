@@ -86,3 +86,19 @@ test("under earlier rules a walk applies the policies", async () => {
   site.fullness = 0.85;
   expect(await onDrives(site, pinned, forced, usual)).toEqual([true, false, false]);
 });
+
+test("after the repair of a lost task, its policy applies", async () => {
+  await using site = await SteppedTier.start();
+  const { shards } = site.tier.engine;
+  const ino = await site.file();
+  await site.settle();
+  await site.setPolicy(ino, "s3");
+  shards.first.machine.store();
+  shards.first.machine.space.write([{ key: `Q\x02${taskName(ino)}`, value: null }]);
+  // This pushes the task out of its cache too.
+  for (let count = 0; count < 64; count++) site.state.tierTasks.numbersOf("marks", `${count}`);
+  await site.restart();
+  expect(await onDrives(site, ino)).toEqual([true]);
+  const scrub = (): Promise<number> => site.bed.engine.allShards.mendLists(new AbortController().signal);
+  expect([await scrub(), await onDrives(site, ino), await scrub()]).toEqual([1, [false], 0]);
+});

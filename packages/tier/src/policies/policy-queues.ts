@@ -10,6 +10,7 @@ import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { CallsOf } from "@cfs/engine";
 import {
   kindRange,
+  lostMark,
   parseXattrKey,
   policyName,
   rootsMark,
@@ -32,6 +33,10 @@ import type { Visit } from "./tree-walk.ts";
 interface PolicyCalls {
   /** True if the file system has had a policy, as far as this node knows. */
   tierFindRoots(): Promise<boolean>;
+  /** Whether a shard of this node has `lostMark`. */
+  tierHasLostTasks(): boolean;
+  tierSearchAgain(): Promise<void>;
+  tierEndLoss(): Promise<void>;
   tierWatch(): Promise<void>;
   tierWalk(): Promise<void>;
   /** Queues the segments of one visit, and returns what is left to visit. */
@@ -78,6 +83,9 @@ export class PolicyQueues {
     this.#cold = cold;
     this.#callsOf = shards.offer<PolicyCalls>({
       tierFindRoots: () => workers.guard.run("tier-policies", () => this.#findRoots()),
+      tierHasLostTasks: () => shards.list.some(({ state }) => state.tierTasks.numbersOf("marks", lostMark) !== null),
+      tierSearchAgain: () => inParallel(shards.list, 32, (shard) => tier.commitIn(shard, [added("marks", rootsMark, [0])])),
+      tierEndLoss: () => this.#drain("marks", async (_, marks) => marks.flatMap((mark) => (mark.name === lostMark ? ended(mark) : []))),
       tierWatch: () =>
         inParallel(shards.list, 32, (shard) => tier.commitIn(shard, shard.state.tierTasks.isWatching ? [] : [added("marks", watchMark)])),
       tierWalk: () => workers.guard.run("tier-policies", () => this.#drain("inodes", (_, tasks) => this.#walk(tasks))),
@@ -93,6 +101,10 @@ export class PolicyQueues {
   walkIfDue(changeCount: number): Promise<void> {
     return this.#turns.run(async () => {
       if (changeCount === this.#seen.walk || this.#tier.settings.revision === this.#clearedRevision) return;
+      if ((await this.#callsOf.everywhere((calls) => calls.tierHasLostTasks())).includes(true)) {
+        await this.#callsOf.everywhere((calls) => calls.tierSearchAgain());
+        await this.#callsOf.everywhere((calls) => calls.tierEndLoss());
+      }
       if ((await this.#callsOf.everywhere((calls) => calls.tierFindRoots())).includes(true)) {
         await this.#callsOf.everywhere((calls) => calls.tierWatch());
         await this.#callsOf.everywhere((calls) => calls.tierWalk());

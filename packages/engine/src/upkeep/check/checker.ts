@@ -5,7 +5,7 @@
  * Invariant: without a screening it reads two records of each shard, and rests.
  */
 import type { ItemProgress } from "@cfs/api";
-import { inParallel, pause } from "@cfs/core";
+import { inParallel, pause, Periodic } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import {
   droppedKeysMax,
@@ -33,7 +33,7 @@ export interface CheckerParts extends Pick<ShardScreeningParts, "views" | "segme
   readonly shards: Shards;
   readonly present: Shards;
   readonly figures: Pick<OperationFigures, "bytesRead">;
-  readonly capacity: { readonly availableBytes: number };
+  readonly capacity: { readonly availableBytes: number; readonly report: { readonly drives: readonly { readonly freeBytes: number }[] } };
   readonly worker: () => Pick<Worker, "resume" | "isStopped">;
   readonly logger: Logger;
 }
@@ -81,6 +81,7 @@ const failuresMax = 10;
 /** While mounts work, each such time of work is followed by an equal rest. */
 const [workMs, restMsMax] = [20, 1_000];
 const shardsAtOnce = 64;
+const guardMs = 250;
 
 export function countsOf(shards: readonly ShardStanding[]): ItemCounts {
   const sum = (name: `${"records" | "segments"}${"Done" | "Total"}`): number => shards.reduce((all, shard) => all + shard[name], 0);
@@ -98,7 +99,6 @@ export class Checker {
   readonly #pace: ItemPace;
   #active: ShardScreening | null = null;
   #rested = { atMs: 0, activity: 0 };
-  #guardedMs = -Infinity;
   #failureCount = 0;
   #isClosed = false;
 
@@ -167,12 +167,19 @@ export class Checker {
   }
 
   async step(): Promise<"done"> {
+    // One step of a pass is a whole file or directory, so the limit cannot wait for its end.
+    const guard = new Periodic(this.#parts, { intervalMs: guardMs, failure: "limiting the space of a check failed" }, () =>
+      this.#guardSpace(),
+    );
+    guard.start();
     try {
       await this.#work();
       return "done";
     } catch (reason) {
       if (!isPassing(reason) && this.#parts.shards.team.isWhole) this.#failureCount++;
       throw reason;
+    } finally {
+      await guard.close();
     }
   }
 
@@ -193,7 +200,7 @@ export class Checker {
       const open = shards.list.filter((shard) => shard.isLed && shard.state.frozen.head !== null && !this.#storedIn(shard)?.endedMs);
       const next = open.find(({ state }) => state.frozen.head?.isFrozen) ?? open[0];
       if (next?.state.frozen.head?.isFrozen === true) await this.#guardSpace();
-      else await this.#dropOldValues();
+      await this.#dropOldValues();
       if (next !== undefined) await next.turn(() => this.#screen(next)).finally(() => (this.#active = null));
       this.#failureCount = 0;
       if (next === undefined) break;
@@ -214,7 +221,6 @@ export class Checker {
 
   async #rest(): Promise<void> {
     const { shards, figures, clock } = this.#parts;
-    await this.#guardSpace();
     const workedMs = clock.monotonicMs() - this.#rested.atMs;
     if (workedMs < workMs) return;
     const activity = shards.list.reduce((sum, { appliedIndex }) => sum + appliedIndex, figures.bytesRead);
@@ -225,21 +231,20 @@ export class Checker {
 
   /** Old values must never fill the drives, because a full state store stops all writes. */
   async #guardSpace(): Promise<void> {
-    const { shards, capacity, clock, logger } = this.#parts;
-    if (clock.monotonicMs() - this.#guardedMs < checkerOptions.saveMs / 4) return;
-    this.#guardedMs = clock.monotonicMs();
+    const { shards, capacity, logger } = this.#parts;
     // The rate needs samples also while nobody asks.
     void this.progress;
-    const oldBytes = shards.list.reduce((sum, { state }) => sum + (state.frozen.oldBytes ?? 0), 0);
-    if (oldBytes <= Math.min(checkerOptions.oldBytesMax, Math.max(1 << 20, capacity.availableBytes / 16))) return;
-    if (await this.#dropOldValues()) return;
-    logger.warn("too much has changed during the check; cfs fsck reads the records again, from a snapshot", { oldBytes });
     const frozen = shards.list.filter(({ state }) => state.frozen.head?.isFrozen);
+    if (frozen.length === 0) return;
+    const oldBytes = shards.list.reduce((sum, { state }) => sum + (state.frozen.oldBytes ?? 0), 0);
+    // The fullest drive may have a copy of the state, with the shards of several leaders.
+    const freeBytes = Math.min(capacity.availableBytes, ...capacity.report.drives.map((drive) => drive.freeBytes));
+    if (oldBytes <= Math.min(checkerOptions.oldBytesMax, Math.max(1 << 20, freeBytes / 16))) return;
+    logger.warn("too much has changed during the check; cfs fsck reads the records again, from a snapshot", { oldBytes });
     await inParallel(frozen, shardsAtOnce, (shard) => shard.turn(async () => this.#screeningOf(shard)?.giveUp()));
   }
 
-  /** False if there were none. */
-  async #dropOldValues(): Promise<boolean> {
+  async #dropOldValues(): Promise<void> {
     const isDue = ({ isLed, state: { frozen } }: Shard): boolean => isLed && frozen.head?.isFrozen !== true && frozen.oldBytes !== null;
     const drop = async (shard: Shard): Promise<void> => {
       const id = shard.state.frozen.head?.id ?? 0;
@@ -251,7 +256,6 @@ export class Checker {
     };
     const due = this.#parts.shards.list.filter(isDue);
     await inParallel(due, 8, (shard) => shard.turn(() => drop(shard)));
-    return due.length > 0;
   }
 
   close(): void {

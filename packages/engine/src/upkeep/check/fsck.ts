@@ -6,18 +6,20 @@
  * checked here, on fresh snapshots. Invariant: each finding and each repair comes from this call.
  */
 import type { FsckProgress, FsckRequest, ItemProgress } from "@cfs/api";
-import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import type { Budget, Clock, InodeNumber, Logger } from "@cfs/core";
 import type { NamedMember } from "@cfs/drives";
-import { checkShards, expectedRecords } from "@cfs/namespace";
+import { checkDefaults, checkShards, expectedRecords } from "@cfs/namespace";
 import type { CheckScope, Problem, Usage } from "@cfs/namespace";
 import type { RepairProblem } from "../repair/repairer.ts";
 import { checkerOptions } from "./checker.ts";
+import type { Comparer } from "./comparer.ts";
 import { pathsNow } from "./damaged-files.ts";
 import type { CheckedFiles } from "./damaged-files.ts";
 import { FragmentCheck } from "./fsck-fragments.ts";
 import { mendProblems } from "./fsck-mend.ts";
 import { FsckTally } from "./fsck-tally.ts";
 import { ItemPace } from "./item-pace.ts";
+import { differenceTexts } from "./replica-verdict.ts";
 import { reportWhile } from "./running-report.ts";
 import { Screening } from "./screening.ts";
 import type { ScreeningParts } from "./screening.ts";
@@ -30,7 +32,8 @@ interface Overview {
 }
 
 export interface FsckParts {
-  readonly engine: CheckedFiles & ScreeningParts["engine"] & { readonly overview: Overview };
+  readonly engine: CheckedFiles &
+    ScreeningParts["engine"] & { readonly overview: Overview; readonly budget: Budget; readonly comparer: Pick<Comparer, "compareAll"> };
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -41,17 +44,21 @@ const mendRoundsMax = 4;
 /** The same while a check finds more than it can list. */
 const fullRoundsMax = 1_000;
 const repairsPerRound = 20_000;
+/** Of memory, for each suspect of a second look. */
+const [inodeBytes, chunkBytes] = [100, 1024];
 
 class FsckRun {
   readonly #parts: FsckParts;
   readonly #isRepair: boolean;
+  readonly #isResumed: boolean;
   readonly #tally: FsckTally;
   readonly #screening: Screening;
   readonly #pace: ItemPace;
 
-  constructor(parts: FsckParts, { repair, cursor }: FsckRequest) {
+  constructor(parts: FsckParts, { repair, cursor, resume }: FsckRequest) {
     this.#parts = parts;
     this.#isRepair = repair;
+    this.#isResumed = resume === true;
     this.#tally = new FsckTally(cursor ?? undefined);
     this.#screening = new Screening(parts);
     this.#pace = new ItemPace(parts.clock);
@@ -61,7 +68,7 @@ class FsckRun {
 
   report(isDone: boolean): FsckProgress {
     const [{ phase, doneCount, totalCount, countPerSecond, remainingMs }, tally] = [this.#progress(), this.#tally];
-    const { counts, earlierMs } = this.#screening;
+    const { counts, earlierMs, id } = this.#screening;
     return {
       phase,
       itemsChecked: doneCount,
@@ -73,7 +80,9 @@ class FsckRun {
       findings: tally.findings.splice(0),
       isDone,
       ...(earlierMs > 0 && { begunMs: earlierMs }),
-      ...(counts === null ? { cursor: { ...tally.cursor } } : { isInBackground: true }),
+      // A job counts as stuck while its cursor stays the same.
+      cursor: { ...tally.cursor, ...(id > 0 && { screening: id, itemsScreened: counts?.doneCount ?? 0 }) },
+      ...(counts !== null && { isInBackground: true }),
     };
   }
 
@@ -81,7 +90,7 @@ class FsckRun {
     const [{ checker, overview, shards }, tally] = [this.#parts.engine, this.#tally];
     const areRecordsSound = tally.cursor.shardsDone >= shards.count;
     const isLarge = overview.usage.inodes + overview.usage.segments >= checkerOptions.itemsMin;
-    const suspects = await this.#screening.run(isLarge, signal);
+    const suspects = await this.#screening.run(isLarge, signal, (id) => this.#isResumed || id === tally.cursor.screening);
     checker.ownProgress = this.#progress;
     try {
       if (!areRecordsSound) await this.#checkRecords(suspects?.scope, signal);
@@ -110,17 +119,37 @@ class FsckRun {
       if (problems.length === 0) return engine.allShards.forgetDamage();
       if (!this.#isRepair || [mendsIn([]), mendsIn(before)].includes(mendsIn(problems))) return;
       if (problems.some(isPartial) ? round >= fullRoundsMax : roundsLeft-- === 0) return;
+      if (round === 0 && !(await this.#areLeadersRight(signal))) return;
       await mendProblems(engine, problems, signal);
       before = problems;
     }
   }
 
+  /**
+   * A check reads the leaders, and a repair changes all replicas. So it would spread the damage of
+   * a leader to the sound ones. Names cross shards, and therefore all shards count.
+   */
+  async #areLeadersRight(signal: AbortSignal): Promise<boolean> {
+    const [{ comparer, shards }, tally] = [this.#parts.engine, this.#tally];
+    const { owners } = shards.team;
+    tally.counts = () => ({ phase: "replicas", doneCount: 0, totalCount: 0 });
+    const { differingReplicas } = await comparer.compareAll(0, signal);
+    const doubtful = differingReplicas.filter(({ shard, node, isOutvoted }) => !isOutvoted || owners[shard] === node);
+    for (const { text, advice } of differenceTexts(doubtful)) tally.findings.push(`no record was repaired, because ${text}; ${advice}`);
+    return doubtful.length === 0;
+  }
+
   async #recount(phase: string, scope: CheckScope | undefined, signal: AbortSignal): Promise<Problem[]> {
-    const { inspection, overview } = this.#parts.engine;
+    const { inspection, overview, budget } = this.#parts.engine;
     const readBefore = overview.counts.recordsRead;
     const totalCount = scope?.records.includes(false) === true ? 0 : expectedRecords(overview.usage);
     this.#tally.counts = () => ({ phase, doneCount: Math.max(0, overview.counts.recordsRead - readBefore), totalCount });
-    return inspection.with(signal, (shards) => checkShards(shards, this.#isRepair ? { problemsMax: repairsPerRound } : {}, scope));
+    const limits = {
+      inodesPerPass: Math.min(checkDefaults.inodesPerPass, Math.ceil(budget.workBytes / inodeBytes)),
+      chunksPerPass: Math.min(checkDefaults.chunksPerPass, Math.ceil(budget.workBytes / chunkBytes)),
+      ...(this.#isRepair && { problemsMax: repairsPerRound }),
+    };
+    return inspection.with(signal, (shards) => checkShards(shards, limits, scope));
   }
 
   /** One line for each, with the path of the file or directory where it has one. */

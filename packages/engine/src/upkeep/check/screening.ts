@@ -26,8 +26,6 @@ export interface Suspects {
 }
 
 const pollMs = 250;
-/** A result that nobody has fetched in this time says too little about the present. */
-const resultMs = 24 * 3_600_000;
 
 export class Screening {
   readonly #parts: ScreeningParts;
@@ -36,6 +34,8 @@ export class Screening {
   counts: ItemCounts | null = null;
   /** The wall time of its beginning, if an earlier call has begun it. Otherwise 0. */
   earlierMs = 0;
+  /** 0 until it has begun, or was found. */
+  id = 0;
 
   constructor(parts: ScreeningParts) {
     this.#parts = parts;
@@ -52,19 +52,20 @@ export class Screening {
     return nodes.every(({ isAble }) => isAble) ? nodes.flatMap(({ shards }) => shards) : null;
   }
 
-  /** Null: nothing is cleared. */
-  async run(mayBegin: boolean, signal: AbortSignal): Promise<Suspects | null> {
+  /** Null: nothing is cleared. One that has ended says nothing of the present, unless it `isWanted`. */
+  async run(mayBegin: boolean, signal: AbortSignal, isWanted: (id: number) => boolean = () => false): Promise<Suspects | null> {
     const shards = this.#isKnown ? await this.#standings() : null;
-    const id = shards === null ? 0 : this.#join(shards) || (mayBegin ? await this.#begin(shards) : 0);
+    const id = shards === null ? 0 : this.#join(shards, isWanted) || (mayBegin ? await this.#begin(shards) : 0);
+    this.id = id;
     if (id !== 0 && (await this.#waitFor(id, signal).finally(() => (this.counts = null)))) return this.#suspects(id);
     await this.end();
     return null;
   }
 
   /** 0 unless all shards have the same screening. */
-  #join(shards: readonly ShardStanding[]): number {
-    const [{ id = 0, begunMs = 0 } = {}, nowMs] = [shards[0], wallMs(this.#parts.clock)];
-    const isOld = shards.every(({ endedMs }) => endedMs > 0 && Math.abs(nowMs - endedMs) > resultMs);
+  #join(shards: readonly ShardStanding[], isWanted: (id: number) => boolean): number {
+    const { id = 0, begunMs = 0 } = shards[0] ?? {};
+    const isOld = shards.every(({ endedMs }) => endedMs > 0) && !isWanted(id);
     if (isOld || shards.some((shard) => shard.id !== id)) return 0;
     this.earlierMs = begunMs;
     return id;

@@ -59,7 +59,7 @@ async function start() {
     clock,
     logger: silentLogger,
   });
-  const check = (repair = false) => fsck(parts(), { repair }, new AbortController().signal);
+  const check = (repair = false) => fsck(parts(), { repair, resume: true }, new AbortController().signal);
   const beginAndLeave = async (): Promise<void> => {
     for await (const { isInBackground } of check()) if (isInBackground === true) return;
   };
@@ -146,4 +146,17 @@ test("a stopped check leaves nothing behind", async () => {
   await save("c");
   for (const isStopped of [true, false]) expect(await finish(new Screening(parts()).end())).toBe(isStopped);
   await expectNoTrace();
+});
+
+test("a repair does not spread the damage of a leader to the sound replicas", async () => {
+  const { servers, pass, result } = await start();
+  const { state, machine, id } = servers.shards[1];
+  const { inodes } = state.usage();
+  machine.store();
+  machine.space.write([{ key: "U", value: null }]);
+  const reports = await result(true);
+  expect(reports.flatMap(({ findings }) => findings).at(-1)).toMatch(/^no record was repaired, .* differs from that on most servers/);
+  await pass(30);
+  expect(servers.shards.find((shard) => shard.id === id)?.state.usage().inodes).toBe(inodes);
+  expect((await result()).at(-1)).toMatchObject({ problemsFound: 0 });
 });
