@@ -24,6 +24,12 @@ test.each([5, 500])("%i items take one load for each step, and then none", async
   expect([prefetcher.run(keys, () => readCount++), readCount]).toEqual([null, 0]);
 });
 
+test("calls that come together share their loads", async () => {
+  const { store, keys, prefetcher, follow } = await chains(50);
+  await Promise.all(keys.map(async (key) => prefetcher.run([key], follow)));
+  expect(store.loads).toEqual([50, 50]);
+});
+
 test("a drive or a read that fails is left to the real read", async () => {
   const { store, keys, prefetcher, follow } = await chains(2);
   expect(prefetcher.run(keys, () => JSON.parse("{"))).toBeNull();

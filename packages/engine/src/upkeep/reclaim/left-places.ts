@@ -72,20 +72,29 @@ export class LeftPlaces {
 
   /** True if the next step has work at once. */
   async step(waitingMax: number): Promise<boolean> {
-    const { clock } = this.#parts;
+    const { clock, store, isRemoved } = this.#parts;
     const queue = this.#queue;
     if (!this.hasWork(clock.monotonicMs())) return false;
     const ripe = queue.ripe(clock.monotonicMs());
     for (const key of ripe) queue.delete(key);
+    await this.#freeOrRetry(ripe);
+    if (queue.waitingCount >= waitingMax) return ripe.length > 0;
+    // A rebuild leaves one entry for each fragment of the lost drive. Nothing is freed there.
+    const isGone = (drive: number): boolean => isRemoved(drive) && !store.isHere(drive);
+    const keys = await queue.next(clock.monotonicMs());
+    const { gone = [], waiting = [] } = Object.groupBy(keys, (key) => (isGone(parseLeftPlaceKey(key).drive) ? "gone" : "waiting"));
+    for (const key of waiting) queue.add(key, clock.monotonicMs());
+    await this.#freeOrRetry(gone);
+    return ripe.length > 0 || queue.cursor.isInLap;
+  }
+
+  async #freeOrRetry(keys: readonly KvKey[]): Promise<void> {
     try {
-      if (ripe.length > 0) await this.#free(ripe);
+      if (keys.length > 0) await this.#free(keys);
     } catch (reason) {
-      queue.cursor.comeBackAt(clock.monotonicMs() + retryMs);
+      this.#queue.cursor.comeBackAt(this.#parts.clock.monotonicMs() + retryMs);
       throw reason;
     }
-    if (queue.waitingCount >= waitingMax) return ripe.length > 0;
-    for (const key of await queue.next(clock.monotonicMs())) queue.add(key, clock.monotonicMs());
-    return ripe.length > 0 || queue.cursor.isInLap;
   }
 
   async #free(ripe: readonly KvKey[]): Promise<void> {
