@@ -86,7 +86,7 @@ export class Prefetcher {
     }
   }
 
-  /** Commands that come together miss the same blocks, and each way to a thread costs many reads. */
+  /** Commands that come together miss the same blocks, and each way to a thread is costly. */
   #loadTogether(cold: ColdReads, missing: ReadonlySet<KvKey>): Promise<void> {
     if (this.#gathering === null) {
       const keys = new Set<KvKey>();

@@ -52,7 +52,7 @@ export class Screening {
     return nodes.every(({ isAble }) => isAble) ? nodes.flatMap(({ shards }) => shards) : null;
   }
 
-  /** Null: nothing is cleared. One that has ended says nothing of the present, unless it `isWanted`. */
+  /** Null: nothing is cleared. One that has ended counts only if it `isWanted`. */
   async run(mayBegin: boolean, signal: AbortSignal, isWanted: (id: number) => boolean = () => false): Promise<Suspects | null> {
     const shards = this.#isKnown ? await this.#standings() : null;
     const id = shards === null ? 0 : this.#join(shards, isWanted) || (mayBegin ? await this.#begin(shards) : 0);

@@ -54,7 +54,7 @@ export async function dropZombies(shard: Shard, onFailure: (error: CfsError) => 
   return 0;
 }
 
-/** How many of its last regions can go. It reads their records, so that the command meets no damage. */
+/** How many of its last regions can go. The command must meet no damaged record. */
 function readableCount(state: KvState, ino: InodeNumber, indexes: readonly number[], onFault: (reason: unknown) => void): number {
   for (const [at, index] of indexes.entries()) {
     try {

@@ -150,7 +150,7 @@ test("a stopped check leaves nothing behind", async () => {
 
 test("a repair does not spread the damage of a leader to the sound replicas", async () => {
   const { servers, pass, result } = await start();
-  const { state, machine, id } = servers.shards[1];
+  const { state, machine, id } = servers.shards[1] ?? expect.unreachable();
   const { inodes } = state.usage();
   machine.store();
   machine.space.write([{ key: "U", value: null }]);
