@@ -6,8 +6,21 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
-import { emptyHolding, endOfLot, extentsNotIn, keyAfter, listVersionedKeys, lotOf, ownerOfKey, parseRegionKey } from "@cfs/namespace";
-import { refersBack, regionKey, regionOf, segmentOfKey, versionsOfRegion } from "@cfs/namespace";
+import {
+  emptyHolding,
+  endOfLot,
+  extentsNotIn,
+  keyAfter,
+  listVersionedKeys,
+  lotOf,
+  ownerOfKey,
+  parseRegionKey,
+  refersBack,
+  regionKey,
+  regionOf,
+  segmentOfKey,
+  versionsOfRegion,
+} from "@cfs/namespace";
 import type { Extent, Holding, KvKey, KvState, Lot, Region, Snapshot, VersionId } from "@cfs/namespace";
 import { several, SharedChunks } from "./shared-chunks.ts";
 import type { SnapshotTenants } from "./snapshot-tenants.ts";

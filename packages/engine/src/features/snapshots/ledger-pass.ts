@@ -66,7 +66,7 @@ export class LedgerPass {
     if (ledger.head === null) yield* this.#clear();
     if (ledger.head?.basis.join() !== basis.join()) yield { items: [], step: { kind: "list", basis, cursor: "E", due: [] } };
     yield* this.#list();
-    for (let sweep = 0; sweep < sweepsMax && this.#hasMadeWork; sweep++) yield* this.#sweep();
+    for (let sweep = 0; sweep < sweepsMax; sweep++) if (this.#hasMadeWork) yield* this.#sweep();
     for (const cut of goneCuts)
       if ((await ledger.list(watchPrefix(cut), null, 1)).length === 0) yield { items: [], step: { kind: "forget", cut } };
   }

@@ -71,17 +71,6 @@ class Bed extends FreeingBed {
     return { totalBytes, ownBytes: nonZero(ownBytes), isCurrent };
   }
 
-  async mustBeRight(): Promise<void> {
-    const counted = await this.count();
-    const views = new Views(this.shards);
-    const trimmer = new Trimmer(views, await listSnapshots(this.state));
-    const whole = new HeldCount({ trimmer, tenants: new SnapshotTenants(views), named: new Map(), clock }, this.state);
-    for (const key of await listVersionedKeys(this.state, "E", "G", 10_000)) await whole.addRecord(key, "here");
-    await whole.addShared();
-    expect(counted).toEqual({ totalBytes: whole.holding.totalBytes, ownBytes: nonZero(whole.holding.ownBytes), isCurrent: true });
-    expect(whole.unshown).toEqual([]);
-  }
-
   /** Each has lost 100 bytes since two snapshots. */
   changedFiles(count: number): InodeNumber[] {
     const inos = Array.from({ length: count }, () => this.file(1));
@@ -90,6 +79,17 @@ class Bed extends FreeingBed {
     for (const ino of inos) this.punch(ino, 0, 100);
     return inos;
   }
+}
+
+async function expectRight(bed: Bed): Promise<void> {
+  const counted = await bed.count();
+  const views = new Views(bed.shards);
+  const trimmer = new Trimmer(views, await listSnapshots(bed.state));
+  const whole = new HeldCount({ trimmer, tenants: new SnapshotTenants(views), named: new Map(), clock }, bed.state);
+  for (const key of await listVersionedKeys(bed.state, "E", "G", 10_000)) await whole.addRecord(key, "here");
+  await whole.addShared();
+  expect(counted).toEqual({ totalBytes: whole.holding.totalBytes, ownBytes: nonZero(whole.holding.ownBytes), isCurrent: true });
+  expect(whole.unshown).toEqual([]);
 }
 
 test("through random changes it stays right, and leaves no record behind", async () => {
@@ -104,14 +104,14 @@ test("through random changes it stays right, and leaves no record behind", async
       if (kind === "clone") inos.push(bed.clone(ino));
       if (kind === "snapshot") bed.snapshot(one % 3 === 0 ? aside : rootInode);
       if (kind === "drop" && kept.length > 0) bed.drop(kept[one % kept.length] ?? 0);
-      if (kind === "count") await bed.mustBeRight().then(() => bed.restart());
+      if (kind === "count") await expectRight(bed).then(() => bed.restart());
       if (kind !== "race") continue;
       const counting = bed.count();
       for (let turn = 0; turn < other; turn++) await Promise.resolve();
       punch();
       await counting;
     }
-    await bed.mustBeRight();
+    await expectRight(bed);
     for (const cut of bed.state.versions.cuts.kept) bed.drop(cut);
     await bed.count();
     expect([await bed.problems(), await bed.kv.scan({ begin: ledgerKeys.holding, end: "w", limit: 1 })]).toEqual([[], []]);
@@ -139,7 +139,7 @@ async function costsAt(count: number): Promise<Record<string, number>> {
     await bed.count();
     costs[name] = bed.readCount;
   }
-  await bed.mustBeRight();
+  await expectRight(bed);
   return costs;
 }
 
@@ -158,7 +158,8 @@ test("the first count ends although each leader makes only one commit", async ()
     bed.restart();
   }
   bed.commitsLeft = 0;
-  await bed.mustBeRight();
+  expect((await bed.count()).totalBytes).toBe(30_000);
+  await expectRight(bed);
 });
 
 test.each(Object.entries(ledgerKeys))("a damaged or lost %s frees nothing, and is right after a scrub", async (_name, begin) => {
