@@ -12,10 +12,18 @@ import { firstStart, start } from "./daily-steps.ts";
 import { rowOf, tableOf } from "./figures.ts";
 import type { Figure } from "./figures.ts";
 import { Progress } from "./progress.ts";
+import type { SizeBed } from "./size-bed.ts";
 import { deleteHalf, free, fsck, rebuild } from "./story-steps.ts";
 
 const reason = whyNoMounts();
 if (reason !== null) console.warn(`test/size/size.test.ts is skipped: ${reason}`);
+
+/** The caches of the small bed would have all its records from the steps before. */
+async function coldDelete(bed: SizeBed): Promise<Figure[]> {
+  await bed.umount();
+  await start(bed);
+  return deleteHalf(bed);
+}
 
 async function countsOf(albumCount: number, rulesVersion: number): Promise<(Figure & { readonly step: string })[]> {
   using folder = mkdtempDisposableSync(join(tmpdir(), "cfs-size-"));
@@ -26,14 +34,12 @@ async function countsOf(albumCount: number, rulesVersion: number): Promise<(Figu
   const figures = [];
   try {
     await firstStart(bed);
-    for (const [step, run] of Object.entries({ start, free, rebuild, deleteHalf, fsck }))
+    for (const [step, run] of Object.entries({ start, free, rebuild, coldDelete, fsck }))
       figures.push(...(await run(bed)).map((figure) => ({ step, ...figure })));
   } catch (cause) {
     throw new Error(`a step has failed with ${albumCount} albums\n${bed.logs}`, { cause });
   }
-  // During a delete, the trimmer and the healer of a small server recount by the clock. So its
-  // total follows the speed of the machine, and only the share of the reclaimer counts.
-  return figures.filter(({ step, name, unit }) => unit.startsWith("records") && `${step}: ${name}` !== "deleteHalf: read for a segment");
+  return figures.filter(({ unit }) => unit.startsWith("records"));
 }
 
 test.skipIf(reason !== null)(
@@ -45,10 +51,10 @@ test.skipIf(reason !== null)(
     await Promise.allSettled(runs);
     const [small, large] = await Promise.all(runs);
     const rows = large.map((figure, at) => rowOf(figure.step, figure, small[at]?.value ?? null));
-    // The small bed fits into the caches of its shards, so the reclaimer's ratio says little.
-    expect(rows.find(({ name }) => name === "the reclaimer read for a segment")?.value, tableOf(rows)).toBeLessThan(30);
+    // The ratio counts for the whole delete. On the small bed, the reclaimer's part is one page.
+    expect(rows.find(({ name }) => name === "the reclaimer read for a segment")?.value, tableOf(rows)).toBeLessThan(20);
     // On so small a bed, a walk of all files would still meet the goal of 10,000 records.
     const missed = rows.filter(({ step, isMet, ratio }) => isMet === false || (step === "free" && ratio !== 1));
-    expect([rows.length, missed], tableOf(rows)).toEqual([8, []]);
+    expect([rows.length, missed], tableOf(rows)).toEqual([9, []]);
   },
 );
