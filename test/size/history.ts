@@ -4,8 +4,8 @@
  */
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { applyCommand, KvState, MemoryKv, regionBytes } from "@cfs/namespace";
-import type { ChunkShape, Command, KvKey, MakeNode, Moment, OrderedKv, SnapshotChange, Write, WriteSource } from "@cfs/namespace";
+import { applyCommand, KvState, MemoryKv, regionBytes, rulesWithDerivedKeys } from "@cfs/namespace";
+import type { ChunkShape, Command, DriveSite, KvKey, MakeNode, Moment, OrderedKv, SnapshotChange, Write, WriteSource } from "@cfs/namespace";
 import { MemoryShards } from "../../packages/testkit/src/memory-shards.ts";
 import { inlineBytesOf, tableBytesOf } from "./hollow-segments.ts";
 import { code, dataBytes, files, fragmentBytes, parts, width } from "./layout.ts";
@@ -43,7 +43,19 @@ export function addTops(layout: Layout, records: readonly Records[]): void {
     make(rootInode, part, layout.topOf(part, null));
     for (const shard of kvs.keys()) make(layout.topOf(part, null), `s${shard}`, layout.topOf(part, shard));
   }
+  if (layout.shape.serverCount > 1 && layout.shape.rulesVersion >= rulesWithDerivedKeys) addTopology(shards.states);
   shards.states.forEach((state, shard) => store(state, records[shard] as Records));
+}
+
+/** Real shards get it with their first gigabytes. Without it, a start would rewrite all segments. */
+function addTopology(states: readonly KvState[]): void {
+  const drives = new Map<number, DriveSite>();
+  for (const { index, driveClass = "" } of states[0]?.superblock()?.drives ?? []) {
+    const host = index - (index % width);
+    drives.set(index, { host, domain: host, driveClass });
+  }
+  const command: Command = { type: "changeSpreads", topology: { epoch: firstSec, drives }, segments: [] };
+  for (const state of states) assert(applyCommand(state, command, context).errno === 0, "an empty shard takes a topology");
 }
 
 function store(state: KvState, records: Records): void {
