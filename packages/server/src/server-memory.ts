@@ -39,11 +39,12 @@ export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = s
   }
   if (budget.heapBytes > getHeapStatistics().heap_size_limit) letHeapGrow(budget.heapBytes);
   const files = spareFilesOfThisProcess(data.length);
-  const moreTables = Math.floor(Math.min(budget.stateCacheBytes / cacheBytesPerTable, files / 2 / stateCopies));
-  const stateMemory = new StateMemory(clock, { ...budget, openTablesMax: openTablesMin + moreTables });
+  const spareTables = Math.floor(files / 2 / stateCopies);
+  const moreTables = Math.min(Math.floor(budget.stateCacheBytes / cacheBytesPerTable), spareTables);
+  const stateMemory = new StateMemory(clock, { ...budget, spareTables, openTablesMax: openTablesMin + moreTables });
   const scaleMax = budget.recordBytes / smallBudget.recordBytes;
   const recordScale = (): number => Math.max(1, Math.min(stateMemory.tableBytes / tableBytesPerScale, scaleMax));
-  return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), spareFiles: files - stateCopies * moreTables };
+  return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), spareFiles: files - stateCopies * spareTables };
 }
 
 function useOf({ totalBytes }: Budget): MemoryUse | null {

@@ -15,8 +15,8 @@ import { encodeRocksWrites, Rocks, RocksCache } from "@cfs/native";
 import type { RocksPage, RocksPageRequest, RocksWriteOptions, ValueRule, ValueUsage } from "@cfs/native";
 
 import { ByteBudget } from "../segment/byte-budget.ts";
-import { openOptions, shapeOf } from "./rocks-options.ts";
-import type { Shape } from "./rocks-options.ts";
+import { openOptions, opensAllTables, shapeOf } from "./rocks-options.ts";
+import type { OpenSettings, Shape } from "./rocks-options.ts";
 import { RocksTuner, tableBytesIn } from "./rocks-tuner.ts";
 import type { RocksTunerParts } from "./rocks-tuner.ts";
 import { cacheBytesMin, StateMemory } from "./state-memory.ts";
@@ -94,6 +94,14 @@ async function spaceOf(directory: string): Promise<DriveSpace> {
   return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
 }
 
+function openRocks(directory: string, settings: OpenSettings, cache: RocksCache, key: Buffer | undefined): Promise<Rocks> {
+  return Rocks.open(directory, openOptions(settings, "kXXH3"), cache, key).catch((reason: unknown) => {
+    // RocksDB before 6.27 rejects that option, before it touches the directory.
+    if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
+    return Rocks.open(directory, openOptions(settings, "kxxHash64"), cache, key);
+  });
+}
+
 export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
@@ -138,7 +146,7 @@ export class RocksEngine {
     if (!names.includes("CURRENT") && names.some((name) => dataFilePattern.test(name)))
       throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
     const { memory = new StateMemory(), writeBufferBytes, isFrozen = false } = options;
-    const { openTablesMax = 256, writeBufferBytes: bufferBytesMax } = memory.limits;
+    const { openTablesMax = 256, spareTables = 0, writeBufferBytes: bufferBytesMax } = memory.limits;
     const [tableBytes, { totalBytes: driveBytes }] = await Promise.all([tableBytesIn(directory, names), spaceOf(directory)]);
     const shapeFor = (bytes: number): Shape => {
       const shape = shapeOf({ tableBytes: bytes, driveBytes, bufferBytesMax });
@@ -146,11 +154,10 @@ export class RocksEngine {
     };
     const settings = { ...shapeFor(tableBytes), isFrozen, openTablesMax };
     const cache = new RocksCache(cacheBytesMin);
-    const db = await Rocks.open(directory, openOptions(settings, "kXXH3"), cache, key).catch((reason: unknown) => {
-      // RocksDB before 6.27 rejects that option, before it touches the directory.
-      if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
-      return Rocks.open(directory, openOptions(settings, "kxxHash64"), cache, key);
-    });
+    const opensAll = !isFrozen && opensAllTables(names.filter((name) => name.endsWith(".sst")).length, spareTables);
+    // A damaged table fails the first way. The other tables may still have what other copies lack.
+    const opened = opensAll ? await openRocks(directory, { ...settings, openTablesMax: null }, cache, key).catch(() => null) : null;
+    const db = opened ?? (await openRocks(directory, settings, cache, key));
     try {
       return new RocksEngine(directory, { db, stamp: await lastStamp(directory, db), tableBytes, memory, cache, shapeFor }, options);
     } catch (reason) {

@@ -20,7 +20,8 @@ export interface ShapeFacts {
 
 export interface OpenSettings extends Shape {
   readonly isFrozen: boolean;
-  readonly openTablesMax: number;
+  /** Null opens all tables at the start. With a limit, each is opened at its first read. */
+  readonly openTablesMax: number | null;
 }
 
 const fileBytesMin = 2 << 20;
@@ -34,6 +35,14 @@ export function shapeOf({ tableBytes, driveBytes, bufferBytesMax }: ShapeFacts):
   const wantedBytes = Math.min(tableBytes / tableCountMin, reserveBytesOf(driveBytes) / (3 * compactionTables), fileBytesMax);
   const fileBytes = 2 ** Math.floor(Math.log2(Math.max(fileBytesMin, wantedBytes)));
   return { fileBytes, bufferBytes: Math.min(fileBytes, bufferBytesMax) };
+}
+
+/**
+ * A read that opens a table loads its whole index and filter, which are a tenth of its size. The
+ * start loads only their tops. It sets no limit then, so the descriptors must allow much growth.
+ */
+export function opensAllTables(tableCount: number, spareTables: number): boolean {
+  return tableCount >= tableCountMin / 2 && spareTables >= Math.max(2_048, 4 * tableCount);
 }
 
 /** RocksDB can change these while it runs. */
@@ -61,8 +70,7 @@ export function openOptions({ isFrozen, openTablesMax, ...shape }: OpenSettings,
     // The allocator maps larger buffers anew each time, and their page faults take longer than
     // filling them.
     "arena_block_size=64K;writable_file_max_buffer_size=64K",
-    // With any limit, a table is opened at its first read, and not at the start.
-    `level_compaction_dynamic_level_bytes=false;max_open_files=${openTablesMax}`,
+    `level_compaction_dynamic_level_bytes=false;max_open_files=${openTablesMax ?? -1}`,
     // Each compaction of level 0 rewrites level 1, and a table may be half a write buffer.
     "level0_file_num_compaction_trigger=8",
     // A flush would take the newest stamp out of the log.

@@ -1,12 +1,13 @@
 /** How the copies of a state use memory, and how they follow its size. */
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { budgetOf } from "@cfs/core";
+import { budgetOf, smallBudget } from "@cfs/core";
+import { Rocks, RocksCache } from "@cfs/native";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeBatch, RocksEngine } from "./rocks-engine.ts";
-import { shapeOf } from "./rocks-options.ts";
+import { openOptions, shapeOf } from "./rocks-options.ts";
 import { RocksTuner } from "./rocks-tuner.ts";
 import { StateMemory } from "./state-memory.ts";
 
@@ -103,4 +104,28 @@ test("tombstones at the head of a queue go when scans keep passing them", async 
   };
   expect(await scan()).toBe(9999);
   await expect.poll(scan, { interval: 5 }).toBe(0);
+});
+
+test("the first read of each table loads no whole filter, and a damaged table spares the others", async () => {
+  const [directory, tableCount, keys] = [await newDirectory(), 48, keysOf(20_000)];
+  const options = openOptions({ fileBytes: 2 * mib, bufferBytes: 2 * mib, isFrozen: false, openTablesMax: 256 }, "kxxHash64");
+  const db = await Rocks.open(directory, options, new RocksCache(mib));
+  const value = new Uint8Array(1);
+  for (let table = 10; table < 10 + tableCount; table++)
+    await db.write(encodeBatch(keys.map((key) => ({ key: table + key, value }))), { tableBytesMin: 0 });
+  await db.close();
+  const readEach = async (spareTables: number) => {
+    const memory = new StateMemory(null, { ...smallBudget, spareTables });
+    const engine = await RocksEngine.open(directory, { memory });
+    const reads = await Promise.allSettled(Array.from({ length: tableCount }, async (_, at) => engine.get(`${10 + at}${keys[0]}`)));
+    const { cacheUsedBytes } = memory;
+    await engine.close();
+    return { cacheUsedBytes, failedCount: reads.filter(({ status }) => status === "rejected").length };
+  };
+  const [limited, all] = [await readEach(0), await readEach(2_048)];
+  expect(all.failedCount).toBe(0);
+  expect(all.cacheUsedBytes).toBeLessThan(0.7 * limited.cacheUsedBytes);
+  const path = join(directory, (await readdir(directory)).filter((name) => name.endsWith(".sst")).sort()[30] as string);
+  await writeFile(path, (await readFile(path)).fill(0));
+  expect((await readEach(2_048)).failedCount).toBe(1);
 });

@@ -13,6 +13,8 @@ import type { RocksCache } from "@cfs/native";
 export interface StateLimits extends Pick<Budget, "stateCacheBytes" | "writeBufferBytes"> {
   /** For each copy. Default 256. */
   readonly openTablesMax?: number;
+  /** Descriptors that are kept for each copy, so that it can open all its tables. Default 0. */
+  readonly spareTables?: number;
 }
 
 export const cacheBytesMin: number = 8 << 20;
