@@ -47,6 +47,8 @@ export { readList } from "./format/record-codec.ts";
 export { isSourceAt, reservedSource } from "./content/extents.ts";
 export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
 export type { WasteEntry } from "./content/waste-lists.ts";
+export { checkQueues } from "./check/check-queues.ts";
+export { figuresRange } from "./figures/figure-state.ts";
 export { checkDerived } from "./derived/check-derived.ts";
 export type { DerivedFinding } from "./derived/check-derived.ts";
 export { derivedKeysOf, isDerivedKey } from "./derived/derivations.ts";
@@ -59,7 +61,9 @@ export { placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
-export { figuresMax } from "./figures/figure-format.ts";
+export { addHolding, emptyHolding, endOfLot, ledgerKeys, lotOf, watchPrefix } from "./snapshots/ledger-format.ts";
+export type { Holding, LedgerStep, Lot, LotCount } from "./snapshots/ledger-format.ts";
+export { direntKeyFrom } from "./format/keys.ts";
 export type { Figures } from "./figures/figure-format.ts";
 export { parcelRegions } from "./rests/parcel-regions.ts";
 export { parcelOf, restSlots } from "./rests/rest-format.ts";
@@ -128,6 +132,7 @@ export {
   shardCountMax,
   shardOf,
   shardOfNewDirectory,
+  firstSegmentOf,
   shardOfSegment,
 } from "./names/placement.ts";
 export type { Placement } from "./names/placement.ts";
@@ -211,7 +216,7 @@ export type { TierChange } from "./tier/change-tier.ts";
 export { blobEntryKey, blobEntryRange, holdingsKey, holdingsOf, lacksCopy, parseBlobEntryKey } from "./tier/tier-lists.ts";
 export { tierListKey, tierListRange } from "./tier/tier-lists.ts";
 export type { BlobEntry, TierList } from "./tier/tier-lists.ts";
-export { rootsMark, taskName, taskNumber, tierQueues, watchMark } from "./tier/tier-tasks.ts";
+export { lostMark, rootsMark, taskName, taskNumber, tierQueues, watchMark } from "./tier/tier-tasks.ts";
 export type { TaskChange, TierQueue, TierTask } from "./tier/tier-tasks.ts";
 export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";
@@ -259,6 +264,7 @@ export type { ReclaimStep } from "./references/reference-format.ts";
 export { nextReferenceStep } from "./references/reference-pass.ts";
 export { refersBack } from "./references/reference-state.ts";
 export { visitExtents } from "./content/file-ranges.ts";
+export type { CacheChanges } from "./keep/cache-changes.ts";
 export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";
 export { keepSettingsCodec } from "./keep/keep-format.ts";
 export { keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";

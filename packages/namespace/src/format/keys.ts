@@ -12,7 +12,7 @@
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *                                                          V|node|seq8    a line of a node's audit log
  *     L|index8             payload that a restore brought  Q, Qs          S3 tier: settings, stamps
- *     l|…, m|…             S3 tier: tier/tier-lists.ts     Q|queue1|name  its tasks
+ *     l|…, m|…             S3 tier: tier/tier-lists.ts     Q|queue1|name  its tasks; Qc their checksum
  *     N|ino8|level1|n4     bitmap of regions, if M says so
  *     H|cut4|key           old value of I, F, D, X or E   k              the cuts that are kept
  *     Y|key                the cuts of its old values     s|name         snapshot
@@ -37,7 +37,9 @@
  *     e|0|segment8         dead segment                   e|1|eighths1|segment8  thin segment
  *     R|0|segment8         homes of a segment             R|1|drive4|container4|block4  left place
  *     R|2                  first pass for references      R|3            bytes of zombies
- *     R|4|run8             parcels with data of a run     v|0, v|1|kind1  changes, result of a count
+ *     R|4|run8             parcels with data of a run     v|1|kind1      result of a count
+ *     v|2 to v|5           snapshots/ledger-format.ts     v|6, v|7       figures/move-log.ts
+ *     v|8                  keep/cache-changes.ts
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.

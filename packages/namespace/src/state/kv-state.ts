@@ -17,7 +17,9 @@ import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { DerivedState } from "../derived/derived-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { FigureState } from "../figures/figure-state.ts";
+import { MoveLog } from "../figures/move-log.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
+import { CacheCounters } from "../keep/cache-changes.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { KeepState } from "../keep/keep-state.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
@@ -30,6 +32,7 @@ import { LoggedParcels } from "../references/logged-parcels.ts";
 import { ReferenceState } from "../references/reference-state.ts";
 import { RestState } from "../rests/rest-state.ts";
 import { FrozenState } from "../screening/frozen-state.ts";
+import { LedgerState } from "../snapshots/ledger-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
@@ -89,6 +92,9 @@ export class KvState implements State, ContentState {
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly moves: MoveLog;
+  readonly cacheCounters: CacheCounters;
+  readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   readonly #kv: OrderedKv;
@@ -107,12 +113,15 @@ export class KvState implements State, ContentState {
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.figures = new FigureState({ kv, state: this });
-    this.versions = new Versions({ kv, figures: this.figures, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
+    this.ledger = new LedgerState({ kv, windows: this.windows }, max.others);
+    this.versions = new Versions({ kv, ledger: this.ledger, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     const parts = { kv, windows: this.windows, state: this };
     this.keep = new KeepState(parts);
     this.trash = new TrashState(parts, max.others);
     this.tierTasks = new TierTasks(parts);
     this.feed = new FeedState(parts);
+    this.moves = new MoveLog(kv, () => this.feed.isOn && this.figures.areKept);
+    this.cacheCounters = new CacheCounters(kv, () => this.figures.areKept);
     this.rests = new RestState(parts);
     this.loggedParcels = new LoggedParcels(parts);
     this.trees = new TreeState(parts, max.others);
@@ -121,18 +130,9 @@ export class KvState implements State, ContentState {
     this.references = new ReferenceState(parts, max.others);
     this.quotas = new QuotaState(parts, max.others);
     const features = [
-      this.quotas,
-      this.trees,
-      this.dedupe,
-      this.references,
-      this.versions,
-      this.keep,
-      this.trash,
-      this.rests,
-      this.figures,
-      this.loggedParcels,
-      this.tierTasks,
-    ];
+      [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests],
+      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks],
+    ].flat();
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
@@ -287,6 +287,7 @@ export class KvState implements State, ContentState {
     if (this.versions.mayShow(parent) && !isCacheTop(this, parent))
       this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
     this.#records.dirents.set(parent, name, dirent);
+    if (this.keep.settings.caches.length > 0) this.cacheCounters.noteName(this.#records.inodes.get(parent));
     if (dirent !== null && this.tierTasks.isWatching)
       this.tierTasks.noteName(dirent, this.#isElsewhere(dirent.ino) ? "elsewhere" : this.inode(dirent.ino));
     if (dirent !== null) this.onName?.(parent, name);

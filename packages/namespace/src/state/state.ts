@@ -16,11 +16,14 @@ import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { TierTasks } from "../tier/tier-tasks.ts";
 import type { Comparison } from "./comparison.ts";
+import type { MoveLog } from "../figures/move-log.ts";
+import type { CacheCounters } from "../keep/cache-changes.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
 import type { ReferenceState } from "../references/reference-state.ts";
 import type { FrozenState } from "../screening/frozen-state.ts";
+import type { LedgerState } from "../snapshots/ledger-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -103,6 +106,9 @@ export interface ContentState {
   readonly feed: FeedState;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly moves: MoveLog;
+  readonly cacheCounters: CacheCounters;
+  readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
   /** The session that has an inode without links open. */

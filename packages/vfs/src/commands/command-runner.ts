@@ -67,6 +67,8 @@ export class CommandRunner {
   /** The home shard of the command that runs, and all its shards once it has used another one. */
   #home = 0;
   #shards: number[] | null = null;
+  /** The file of the last reap had extents. */
+  #isFreeing = false;
   /** The command that runs; null at all other times. */
   #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
   #terms: ChangeTerms | null = null;
@@ -266,6 +268,7 @@ export class CommandRunner {
    */
   reap(ino: InodeNumber): void {
     const command = { type: "reap", ino } as const;
+    this.#isFreeing = this.#state.peekInode(ino)?.inode?.hasExtents === true;
     try {
       this.apply(command);
     } catch (reason) {
@@ -283,7 +286,8 @@ export class CommandRunner {
     const shards = this.#shards;
     if (shards !== null && payload === null && this.#remote.hasChains === true)
       return this.#submitCrossing(command, shards, spaceBytes, basis);
-    const burden = payload === null ? (shards === null ? "none" : "crossing") : "payload";
+    const plain = command.type === "reap" && this.#isFreeing ? "freeing" : "none";
+    const burden = payload === null ? (shards === null ? plain : "crossing") : "payload";
     const afterSeq = this.order.next(command, this.#home, shards, basis);
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
     this.#uses.note(seq, this.#home, this.#home);

@@ -26,14 +26,14 @@ const commandWireBytes = 128;
 /** Chains can break up. With this weight, the smallest send window has 128 of their commands. */
 const chainedWindowBytes = 2048;
 
-/** What makes a command slow: it has a payload, or it needs several shards, alone or in a chain. */
-export type Burden = "none" | "payload" | "crossing" | "chained";
+/** What makes a command slow: a payload, several shards (alone or in a chain), or extents to free. */
+export type Burden = "none" | "payload" | "crossing" | "chained" | "freeing";
 
 /**
  * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
  * for so many commands.
  */
-export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128, chained: 512 };
+export const countsMax: Readonly<Record<Exclude<Burden, "freeing">, number>> = { none: 8192, payload: 4096, crossing: 128, chained: 512 };
 
 /** Whether a wait includes this parked command. */
 export type Needs = (change: ParkedChange) => boolean;
@@ -60,6 +60,7 @@ export interface DurabilityOptions {
   readonly memoryBytesMax: number;
   readonly writeCountMax?: number;
   readonly window?: SendWindow | null;
+  readonly freeingWindow?: SendWindow;
   readonly remote?: Pick<Remote, "backlog">;
 }
 
@@ -67,6 +68,7 @@ export class Durability {
   readonly #memoryBytesMax: number;
   readonly #writeCountMax: number;
   readonly #window: SendWindow | null;
+  readonly #freeingWindow: SendWindow | undefined;
   readonly #remote: Pick<Remote, "backlog">;
   #epoch = 0;
   #lastSeq = 0;
@@ -74,7 +76,7 @@ export class Durability {
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
-  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0, chained: 0 };
+  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0, chained: 0, freeing: 0 };
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
@@ -91,6 +93,7 @@ export class Durability {
   constructor(options: DurabilityOptions) {
     this.#remote = options.remote ?? {};
     this.#window = options.window ?? null;
+    this.#freeingWindow = options.freeingWindow;
     this.#memoryBytesMax = options.memoryBytesMax;
     this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
   }
@@ -139,14 +142,15 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
-    const { none, payload, crossing, chained } = this.#counts;
+    const { none, payload, crossing, chained, freeing } = this.#counts;
     const backlog = this.#remote.backlog ?? null;
     if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || this.#submitted.length > (backlog.operations || Infinity)))
       return false;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
-      this.#windowBytes <= (this.#window?.bytes ?? Infinity) &&
-      none <= countsMax.none &&
+      this.#windowBytes <= (this.#window?.amount ?? Infinity) &&
+      none + freeing <= countsMax.none &&
+      freeing <= (this.#freeingWindow?.amount ?? Infinity) &&
       payload <= this.#writeCountMax &&
       crossing <= countsMax.crossing &&
       chained <= countsMax.chained
@@ -177,6 +181,7 @@ export class Durability {
     this.#submitted.push(item);
     this.#last = item;
     this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0);
+    if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
     return seq;
   }
 
@@ -225,6 +230,7 @@ export class Durability {
     }
     if (passedSeq <= this.#durableSeq) return;
     this.#durableSeq = passedSeq;
+    this.#freeingWindow?.progress(this.#durableSeq);
     this.#window?.progress(this.#durableSeq);
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
@@ -268,13 +274,14 @@ export class Durability {
     this.#submitted.takeAll();
     this.#roomWaiters = [];
     this.#window?.reset();
+    this.#freeingWindow?.reset();
     this.#epoch++;
     this.#lastSeq = 0;
     this.#changeSeq = 0;
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;
-    this.#counts = { none: 0, payload: 0, crossing: 0, chained: 0 };
+    this.#counts = { none: 0, payload: 0, crossing: 0, chained: 0, freeing: 0 };
     for (const waiter of waiters) waiter.reject(reason);
   }
 
