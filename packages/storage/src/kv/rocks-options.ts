@@ -42,7 +42,7 @@ export function shapeOf({ tableBytes, driveBytes, bufferBytesMax }: ShapeFacts):
  * start loads only their tops. It sets no limit then, so the descriptors must allow much growth.
  */
 export function opensAllTables(tableCount: number, spareTables: number): boolean {
-  return tableCount >= tableCountMin / 2 && spareTables >= Math.max(2_048, 4 * tableCount);
+  return tableCount >= tableCountMin / 2 && spareTables >= Math.max(512, 2 * tableCount);
 }
 
 /** RocksDB can change these while it runs. */
