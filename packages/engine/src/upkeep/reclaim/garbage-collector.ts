@@ -20,6 +20,7 @@ import { ShardWaste } from "./shard-waste.ts";
 import type { Offer, ShardWasteParts } from "./shard-waste.ts";
 import { footprintOf, gradeMinOf, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
 import type { SpaceFigures } from "./waste-rules.ts";
+import { WasteSearch } from "./waste-search.ts";
 
 export interface GarbageCollectorParts extends ShardWasteParts {
   readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment" | "hasSegment">;
@@ -66,6 +67,7 @@ export class GarbageCollector {
   readonly #wastes = new WeakMap<Shard, ShardWaste>();
   /** A shard has one cursor for each list. */
   readonly #looks: Serial = new Serial();
+  readonly #search: WasteSearch = new WasteSearch();
   /** The last round, while it keeps much of the free space. */
   #loan: Round | null = null;
   #isCopying = false;
@@ -150,7 +152,7 @@ export class GarbageCollector {
     const gradeMin = isWanted ? 1 : canEvict() ? thinGrade : gradeMinOf(space, isBusy || isTroubled());
     const isShort = isWanted || (!canEvict() && gradeMinOf(space, true) < thinGrade);
     const isJoinDue = isWanted || (this.#nowMs >= this.#nextJoinMs && !isTroubled());
-    const graded = gradeMin < thinGrade ? await this.#offers((shard) => shard.emptiest(gradeMin)) : [];
+    const graded = gradeMin < thinGrade ? await this.#emptiest(gradeMin, isShort) : [];
     const small = isJoinDue ? await this.#offers((shard) => shard.joinable()) : [];
     if (isJoinDue && small.length === 0) this.#nextJoinMs = this.#nowMs + joinEveryMs;
     this.isBehind = isShort && graded.some(({ segments }) => segments.length > 0);
@@ -181,6 +183,11 @@ export class GarbageCollector {
       for (const shard of shards) if (!this.#isClosed) offers.push((await shard.turn(() => ask(shard))) ?? null);
       return offers.filter((offer) => offer !== null);
     });
+  }
+
+  #emptiest(gradeMin: number, isShort: boolean): Promise<Offer[]> {
+    const ask = (shards: readonly ShardWaste[]): Promise<Offer[]> => this.#offers((shard) => shard.emptiest(gradeMin), shards);
+    return this.isAwaited ? ask(this.#shards) : this.#search.next(this.#shards, ask, { nowMs: this.#nowMs, isShort });
   }
 
   /** Takes the best offer of all shards, again and again. */

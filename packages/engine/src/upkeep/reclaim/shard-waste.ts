@@ -58,6 +58,8 @@ export class ShardWaste {
   readonly #shard: Shard;
   readonly #graded: Pass = newPass();
   readonly #small: Pass = newPass();
+  /** Entries that it has read. */
+  readCount = 0;
 
   constructor(parts: ShardWasteParts, shard: Shard) {
     this.#parts = parts;
@@ -99,6 +101,7 @@ export class ShardWaste {
     if (nowMs < pass.validUntilMs && isSame && listMin >= pass.listMin) return null;
     if (pass.after === null || pass.after.list < listMin) Object.assign(pass, newPass(), { changeCount, planner });
     const entries = await listWaste(state, pass.after ?? { list: listMax, id: 0 as SegmentId }, listMin, entriesPerPage);
+    this.readCount += entries.length;
     const page = (await this.#withSegments(entries)).filter((one) => this.#canCopy(one));
     const segments = choose(page);
     if (segments.length === 0) {
