@@ -41,6 +41,9 @@ export class OutgoingFrames {
   #sentCount = 0;
   #cancelLazy: (() => void) | null = null;
   #hurriedUntilMs = 0;
+  /** The writes since the last wait for durability, and those before that wait. */
+  #writeCount = 0;
+  #earlierWriteCount = 0;
 
   constructor(parts: OutgoingFramesParts, connection: Connection) {
     this.#parts = parts;
@@ -79,7 +82,7 @@ export class OutgoingFrames {
     this.#frames.push(frame);
     this.#lazyBytes += payloadBytes + frame.head.length;
     // Where somebody just waited for durability, the next write is likely to be waited for too.
-    const isUrgent = payloadBytes > 0 && this.#parts.clock.monotonicMs() < this.#hurriedUntilMs;
+    const isUrgent = payloadBytes > 0 && ++this.#writeCount === 1 && this.#parts.clock.monotonicMs() < this.#hurriedUntilMs;
     if (this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.pump();
     else if (isUrgent) this.#pumpSoon();
     else this.#cancelLazy ??= this.#parts.clock.after(lazyMs, () => this.pump());
@@ -87,7 +90,11 @@ export class OutgoingFrames {
 
   /** Somebody waits for durability. */
   hurry(): void {
-    this.#hurriedUntilMs = this.#parts.clock.monotonicMs() + hurryMs;
+    // A transaction of several writes should be one commit. Its last write would wait behind the
+    // first.
+    const isOneByOne = this.#writeCount <= 1 && this.#earlierWriteCount <= 1;
+    this.#hurriedUntilMs = isOneByOne ? this.#parts.clock.monotonicMs() + hurryMs : 0;
+    if (this.#writeCount > 0) [this.#earlierWriteCount, this.#writeCount] = [this.#writeCount, 0];
     this.#pumpSoon();
   }
 
