@@ -100,6 +100,8 @@ export class Core {
   streamCount = 0;
   /** Some follower may be owed an append or a chunk. */
   areAppendsDue = false;
+  /** See `Raft.favour`. */
+  favoured: readonly NodeId[] | null = null;
   /** Some read waits for a round to begin. */
   isRoundDue = false;
 

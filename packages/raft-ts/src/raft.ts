@@ -18,7 +18,7 @@ import { followIntoQuiet, quiesce, wake, wakeForMessage } from "./quiesce.ts";
 import { broadcastHeartbeat, handleHeartbeatReply, handleReadIndex, handleReadIndexReply, holdsLease, requestRead } from "./read.ts";
 import type { ProposeRefusal, ProposeResult, Ready, ReadResult } from "./ready.ts";
 import { ReadyBuilder } from "./ready-builder.ts";
-import { appendOwn, handleAppend, handleAppendReply, handleHeartbeat, maybeCommit } from "./replication.ts";
+import { appendOwn, favour, handleAppend, handleAppendReply, handleHeartbeat, maybeCommit } from "./replication.ts";
 import { type RaftRules, standardRules } from "./rules.ts";
 import { handleSnapshot, handleSnapshotReply, tickStreams } from "./snapshot.ts";
 import { compactableIndex, type RaftStatus, statusOf } from "./status.ts";
@@ -138,6 +138,7 @@ export class Raft {
    */
   transferLeadership(to: NodeId): boolean {
     wake(this.#core);
+    favour(this.#core, null);
     return beginTransfer(this.#core, to);
   }
 
@@ -214,6 +215,15 @@ export class Raft {
     maybeCommit(core);
   }
 
+  /**
+   * Until the next tick, only these followers get each new entry at once. The others get many in
+   * one append, and no append carries only the news of a commit. Null ends that now. It only delays
+   * messages, so it is always safe. A commit waits for the tick unless these complete a quorum.
+   */
+  favour(nodes: readonly NodeId[] | null): void {
+    favour(this.#core, nodes);
+  }
+
   /** Parts of snapshots or compacted entries that were not there before can be read now. */
   resumeSnapshots(): void {
     if (this.#core.isLeader) this.#core.areAppendsDue = true;
@@ -274,6 +284,7 @@ function refused(core: Core, reason: ProposeRefusal): ProposeResult {
 }
 
 function tickLeader(core: Core, stretch: number): void {
+  favour(core, null);
   tickStreams(core);
   tickTransfer(core, stretch);
   core.electionElapsed++;
@@ -343,6 +354,8 @@ function dispatch(core: Core, message: Message): void {
     case "timeoutNow":
       return campaign(core, true);
     case "readIndex":
+      // The follower has to apply all that is committed before it can read.
+      favour(core, null);
       return handleReadIndex(core, message);
     case "readIndexReply":
       return handleReadIndexReply(core, message);

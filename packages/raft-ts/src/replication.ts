@@ -11,7 +11,7 @@ import { assert } from "@cfs/core";
 import { isJoint, leaveJoint } from "./configuration.ts";
 import { encodeConfiguration } from "./configuration-format.ts";
 import type { Core } from "./core.ts";
-import { type Entry, entryBytes, type EntryKind, entryKinds, nobody } from "./entry.ts";
+import { type Entry, entryBytes, type EntryKind, entryKinds, type NodeId, nobody } from "./entry.ts";
 import type { AppendMessage, AppendReplyMessage, HeartbeatMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { readsAfterCommit } from "./read.ts";
@@ -19,6 +19,14 @@ import { beginSnapshot, sendChunks } from "./snapshot.ts";
 import { continueTransfer } from "./transfer.ts";
 
 const nothing: readonly Entry[] = Object.freeze([]);
+/** A follower that is not favoured gets its append when it lacks so many entries. */
+const gatheredEntriesMax = 32;
+
+/** Leader: decides who gets appends at once; null stands for all. */
+export function favour(core: Core, nodes: readonly NodeId[] | null): void {
+  if (core.isLeader && core.favoured !== null && nodes !== core.favoured) core.areAppendsDue = true;
+  core.favoured = nodes;
+}
 
 /** Leader: one more entry of its own term. */
 export function appendOwn(core: Core, kind: EntryKind, data: Uint8Array): number {
@@ -28,6 +36,7 @@ export function appendOwn(core: Core, kind: EntryKind, data: Uint8Array): number
   core.log.append(entries);
   core.uncommittedBytes += entryBytes(entry);
   core.areAppendsDue = true;
+  if (kind !== entryKinds.command) core.favoured = null;
   if (kind === entryKinds.configuration && core.history.append(entries)) core.syncProgress();
   return entry.index;
 }
@@ -45,6 +54,8 @@ export function sendAppends(core: Core): void {
 function isOwed(core: Core, progress: Progress): boolean {
   if (progress.mustProbe) return true;
   if (progress.isPaused) return false;
+  if (core.favoured !== null && progress.state === "replicate")
+    return core.log.lastIndex + 1 - progress.next >= (core.favoured.includes(progress.node) ? 1 : gatheredEntriesMax);
   return progress.next <= core.log.lastIndex || (progress.state === "replicate" && progress.commitSent < core.log.commit);
 }
 
@@ -185,6 +196,7 @@ function afterConfigurationCommit(core: Core): void {
     if (log.commit < core.termStartIndex) return;
     appendOwn(core, entryKinds.configuration, encodeConfiguration(leaveJoint(configuration)));
   } else if (!core.isVoter) {
+    core.favoured = null;
     sendAppends(core);
     core.becomeFollower(core.term, nobody);
   }
