@@ -18,6 +18,8 @@ export interface Budget {
   readonly writeBufferBytes: number;
   /** The buffers for file data; a multiple of 4 MiB. */
   readonly poolBytes: number;
+  /** What a busy journal has written to one drive only: a file, and the start of the next. */
+  readonly standbyBytes: number;
   /** The part of the pool that each may hold: rebuild, scrub and compactor. */
   readonly windowBytes: number;
 }
@@ -49,6 +51,7 @@ export function budgetOf(totalBytes: number): Budget {
     // A start reads this much of the write-ahead log again.
     writeBufferBytes: share(2, 1 / 64, 16),
     poolBytes: 16 * mebibyte + 4 * windowBytes,
+    standbyBytes: totalBytes < budgetBaseBytes ? 0 : share(48, 1 / 64, 128),
     windowBytes,
   };
 }

@@ -94,6 +94,7 @@ export {
   rulesWithDerivedKeys,
   rulesWithRestoreJobs,
   rulesWithShrink,
+  rulesWithStandbys,
   rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {

@@ -16,7 +16,7 @@ export interface Committed {
 }
 
 /** Copies `entry`, and never throws. */
-export type ProposeEntry = (entry: Uint8Array, payload: Uint8Array | null) => Promise<Applied<Outcome>>;
+export type ProposeEntry = (entry: Uint8Array, payload: Uint8Array | null, isPlain: boolean) => Promise<Applied<Outcome>>;
 
 /** A larger command is an entry by itself. */
 const bundleBytesMax = 32 << 10;
@@ -30,19 +30,24 @@ export class Bundler {
   #callers: PromiseWithResolvers<Committed>[] = [];
   #payloads: Uint8Array[] = [];
   #payloadBytes = 0;
+  #isPlain = true;
 
   constructor(propose: ProposeEntry) {
     this.#propose = propose;
   }
 
-  /** Copies `entry`. It leaves with the next microtask at the latest. */
-  add(entry: Uint8Array, payload: Uint8Array | null): Promise<Committed> {
+  /**
+   * Copies `entry`. It leaves with the next microtask at the latest. `isPlain`: as in
+   * `ProposeOptions`.
+   */
+  add(entry: Uint8Array, payload: Uint8Array | null, isPlain = false): Promise<Committed> {
     const payloadBytes = payload?.length ?? 0;
     if (entry.length > bundleBytesMax) return this.alone(entry, payload);
     const isBeyond = this.#payloads.length > 0 && this.#payloadBytes + payloadBytes > sharedPayloadBytesMax;
     if (isBeyond || this.#writer.sizeBytes + entry.length > bundleBytesMax) this.#send();
     const caller = Promise.withResolvers<Committed>();
     this.#writer.add(entry, payload === null ? 0 : this.#payloadBytes);
+    this.#isPlain = isPlain && (this.#isPlain || this.#callers.length === 0);
     this.#callers.push(caller);
     if (payload !== null) this.#payloads.push(payload);
     this.#payloadBytes += payloadBytes;
@@ -54,7 +59,7 @@ export class Bundler {
   /** As `add`, but it leaves now, as an entry of its own. */
   alone(entry: Uint8Array, payload: Uint8Array | null): Promise<Committed> {
     this.#send();
-    return this.#propose(entry, payload).then(({ index, result }) => ({ index, outcome: result as Outcome }));
+    return this.#propose(entry, payload, false).then(({ index, result }) => ({ index, outcome: result as Outcome }));
   }
 
   #send(): void {
@@ -64,7 +69,7 @@ export class Bundler {
     this.#callers = [];
     this.#payloads = [];
     this.#payloadBytes = 0;
-    this.#propose(this.#writer.end(), payload).then(
+    this.#propose(this.#writer.end(), payload, this.#isPlain).then(
       ({ index, result }) => outcomesOf(result as Outcome).forEach((outcome, at) => callers[at]?.resolve({ index, outcome })),
       (reason: unknown) => callers.forEach(({ reject }) => reject(reason)),
     );

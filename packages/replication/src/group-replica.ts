@@ -87,6 +87,8 @@ export class GroupReplica<Result> {
   isActivating = false;
   readonly #compaction: LogCompaction;
   #idleTicks = 0;
+  /** All followers hear at once of the entries up to here, and of their commit. */
+  #urgentIndex = 0;
   /** The log has them already, though Raft has yet to hand them out. */
   #adopted: readonly Entry[] = [];
   /** What is being staged, written, applied or activated, in its order. */
@@ -205,6 +207,15 @@ export class GroupReplica<Result> {
     assert(this.raft.status().lastIndex === this.#entries.lastIndex, "Raft takes what was acknowledged");
     this.#adopted = entries;
     for (const { index } of entries) this.#compaction.payloadBytes += this.#entries.payloads.get(index)?.sizeBytes ?? 0;
+  }
+
+  /** An entry was proposed. With `mayWait`, Raft builds appends only for those that a commit needs. */
+  paceAppends(index: number, sizeBytes: number, mayWait: boolean): void {
+    const { appendWaitMs, skipBytes, wakefulGroup } = this.#parts.options;
+    if (!mayWait) this.#urgentIndex = index;
+    // Longer commands reach the spare voters with their batch, so that these can skip them.
+    const isShort = sizeBytes < (this.group === wakefulGroup ? skipBytes / 8 : skipBytes / 128);
+    this.raft.favour(appendWaitMs > 0 && isShort && this.#urgentIndex <= this.#appliedIndex ? this.desk.quorum : null);
   }
 
   isPayloadInUse(index: number): boolean {

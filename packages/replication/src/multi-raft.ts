@@ -81,6 +81,7 @@ export class MultiRaft<Result> {
       outbox: this.#outbox,
       traces: this.#traces,
       schedule: parts.schedule ?? queueMicrotask,
+      scheduleNow: parts.scheduleNow ?? parts.schedule ?? queueMicrotask,
       turnBytesMax: options.turnBytesMax,
       onWritten: (groupCount, durationMs) => listener.onWritten?.(groupCount, durationMs),
       onCollected: (replica) => {
@@ -228,6 +229,8 @@ export class MultiRaft<Result> {
       const head = payload === null ? null : { sizeBytes, crc: this.#parts.crc32c(payload) };
       const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
+      this.#turns.noteProposal(replica);
+      replica.paceAppends(result.index, command.length, options.isPlain === true || this.#isSpare(replica));
       return this.#proposed(replica, result, command.length + sizeBytes);
     });
   }
@@ -251,7 +254,9 @@ export class MultiRaft<Result> {
   changeConfiguration(group: GroupId, change: ConfigurationChange, options: CallOptions = {}): Promise<Applied<Result>> {
     return interruptible(options, () => {
       const replica = this.#ready(group);
-      return this.#proposed(replica, taken(group, replica.raft.proposeConfiguration(change)));
+      const result = taken(group, replica.raft.proposeConfiguration(change));
+      replica.paceAppends(result.index, 0, false);
+      return this.#proposed(replica, result);
     });
   }
 
@@ -350,6 +355,7 @@ export class MultiRaft<Result> {
     this.#lent.recall(replica);
     this.#inbox.take(replica, from, item);
     const hasEntries = item.type === "raft" && item.message.type === "append" && item.message.entries.length > 0;
+    if (hasEntries) this.#turns.noteAppend();
     if (hasEntries && this.#isSpare(replica)) this.#lent.note(replica);
   }
 
@@ -425,7 +431,7 @@ export class MultiRaft<Result> {
       if (replica.raft.hasReady) this.#turns.add(replica);
       else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);
     }
-    compactLongest(this.#groups.values(), this.#options.nodeCompactBytes);
+    compactLongest(this.#groups.values(), this.#parts.log.asksForCompaction?.() === true ? 0 : this.#options.nodeCompactBytes);
     this.#turns.schedule();
     if (this.#parts.log.fileCount > 1) this.#startReclaim();
   }

@@ -21,6 +21,8 @@ export interface MultiRaftParts<Result> extends Pick<Clock, "patience"> {
   readonly makeRaft?: (parts: RaftParts, options: Partial<RaftOptions> & { readonly id: number }) => Raft;
   /** Default: standardRules. */
   readonly rules?: DriverRules;
+  /** Runs a turn before any other event, while entries come one by one. Default: `schedule`. */
+  readonly scheduleNow?: (run: () => void) => void;
   /** Runs a turn soon, once. Default: a microtask; a server takes setImmediate, so that what one turn of the event loop brought goes together. */
   readonly schedule?: (run: () => void) => void;
 }

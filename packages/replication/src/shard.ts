@@ -58,6 +58,9 @@ export interface ShardOptions {
 const darkAttemptsMax = 60;
 const strandedLookMs = 50;
 
+/** These never change the tables of the cluster, which each node reads in the first shard. */
+const plainTypes: ReadonlySet<Command["type"]> = new Set(["makeNode", "write", "setAttributes"]);
+
 function isMissing(reason: unknown): boolean {
   const { code } = CfsError.from(reason);
   return code === "NOT_FOUND" || code === "CORRUPT";
@@ -84,7 +87,8 @@ export class Shard {
     this.id = id;
     this.#parts = parts;
     this.#options = options;
-    this.#bundler = parts.bundler ?? new Bundler((entry, payload) => parts.driver.propose(id, entry, payload, { isAdmitted: true }));
+    this.#bundler =
+      parts.bundler ?? new Bundler((entry, payload, isPlain) => parts.driver.propose(id, entry, payload, { isAdmitted: true, isPlain }));
     parts.machine.users.add(this);
     const wake = (): void => parts.machine.wake();
     parts.leadership?.over.then(wake, wake);
@@ -220,7 +224,9 @@ export class Shard {
     this.#scheduleCheckpoint();
     try {
       const entry = encodeEntry(proposal);
-      return await (this.#mayShare(proposal) ? this.#bundler.add(entry, proposal.payload) : this.#bundler.alone(entry, proposal.payload));
+      return await (this.#mayShare(proposal)
+        ? this.#bundler.add(entry, proposal.payload, plainTypes.has(proposal.command.type))
+        : this.#bundler.alone(entry, proposal.payload));
     } finally {
       this.#pending--;
       this.#parts.window.leave();

@@ -22,6 +22,8 @@ export interface TurnParts<Result> {
   readonly traces: Pick<EntryTraces, "writing">;
   /** Runs a turn soon, once. */
   readonly schedule: (run: () => void) => void;
+  /** As `schedule`, but before any other event. */
+  readonly scheduleNow: (run: () => void) => void;
   readonly turnBytesMax: number;
   readonly onWritten: (groupCount: number, durationMs: number) => void;
   readonly onCollected: (replica: GroupReplica<Result>) => void;
@@ -32,6 +34,8 @@ export interface TurnParts<Result> {
   readonly fail: (reason: unknown) => void;
 }
 
+const loneEntriesMin = 4;
+
 export class Turns<Result> {
   readonly #parts: TurnParts<Result>;
   readonly #dirty: Set<GroupReplica<Result>> = new Set();
@@ -39,6 +43,7 @@ export class Turns<Result> {
   #staged: Work<Result>[] = [];
   readonly #aside: Set<Promise<void>> = new Set();
   #isScheduled = false;
+  #loneCount = 0;
   #isStopped = false;
   /** Ends a write that waits for room on the drive. */
   readonly #patience: AbortController = new AbortController();
@@ -65,10 +70,30 @@ export class Turns<Result> {
   schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#parts.schedule(() => {
-      this.#isScheduled = false;
-      this.#run();
-    });
+    (this.isLone ? this.#parts.scheduleNow : this.#parts.schedule)(this.#scheduled);
+  }
+
+  readonly #scheduled = (): void => {
+    this.#isScheduled = false;
+    this.#run();
+  };
+
+  /**
+   * Entries come one by one, as from a program that syncs each write. A wait would gather nothing.
+   */
+  get isLone(): boolean {
+    return this.#loneCount >= loneEntriesMin;
+  }
+
+  /** To be called before the replica gets a proposal. */
+  noteProposal({ waiters }: GroupReplica<Result>): void {
+    const isAlone = waiters.isEmpty && this.writes.begunCount === this.writes.endedCount;
+    this.#loneCount = isAlone ? this.#loneCount + 1 : 0;
+  }
+
+  /** Entries of other leaders come from many sockets, and should share their writes. */
+  noteAppend(): void {
+    this.#loneCount = 0;
   }
 
   /** The promise is owned here: close() waits for it, and its failure is told. */
@@ -170,7 +195,8 @@ export class Turns<Result> {
     await (tracing.tracer === null ? this.#store(updates) : this.#parts.traces.writing(updates, this.#store.bind(this, updates)));
     this.writes.endedCount++;
     this.#parts.onWritten(updates.length, this.#parts.clock.monotonicMs() - beginMs);
-    // Also when it was stopped meanwhile: who waits for what is durable now hears of it. After a failure nobody does.
+    // Also when it was stopped meanwhile: who waits for what is durable now hears of it. After a
+    // failure nobody does.
     this.#complete(works);
     this.#run();
   }

@@ -129,6 +129,8 @@ export interface CallOptions {
 export interface ProposeOptions extends CallOptions {
   /** Each part of the payload has passed `admit`. Together they may exceed the budget a little. */
   readonly isAdmitted?: boolean;
+  /** It changes nothing that followers read, so they may hear of it late. */
+  readonly isPlain?: boolean;
 }
 
 /** Waits for what `begin` gives, or until the signal says that nobody wants it any more. What `begin` throws is a rejection. */

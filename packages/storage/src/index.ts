@@ -41,7 +41,7 @@ export type { Savings, StepSizes } from "./reduce/savings.ts";
 export { baseOf, isCold, isDelta, storedSpanOf } from "./segment/deltas.ts";
 export { nativeCodec } from "./segment/native-codec.ts";
 export { decodeOrigin, NativePacker } from "./segment/native-packer.ts";
-export type { JournalFileInfo, JournalFolder, JournalStatistics } from "./journal/journal.ts";
+export type { JournalFileInfo, JournalFolder, JournalStatistics } from "./journal/journal-info.ts";
 export { checkedTable, checkParity, digestOf } from "./segment/pushed-segment.ts";
 export type { ExpectedSegment, FragmentDigest } from "./segment/pushed-segment.ts";
 export { whenStragglersAreLate } from "./segment/slow-writes.ts";

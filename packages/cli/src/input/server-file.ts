@@ -26,6 +26,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly httpHidePaths?: boolean | undefined;
   readonly log?: LogLevel | undefined;
   readonly degraded?: boolean | undefined;
+  readonly allJournalCopies?: boolean | undefined;
   readonly holdUpgrade?: boolean | undefined;
   readonly shards?: number | undefined;
   readonly advertise?: readonly Address[] | undefined;
@@ -53,6 +54,7 @@ const schema: z.ZodType<ServerFile> = keys({
   httpHidePaths: parsed(parseSwitch),
   log: parsed(parseLogLevel),
   degraded: parsed(parseSwitch),
+  allJournalCopies: parsed(parseSwitch),
   holdUpgrade: parsed(parseSwitch),
   shards: parsed(parseShards),
   advertise: listOf(parsed(parseAdvertised)),

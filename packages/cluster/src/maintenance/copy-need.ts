@@ -6,6 +6,7 @@ import type { ReportRequest } from "@cfs/api";
 import type { StorageSetting } from "@cfs/core";
 import { treeTableOf } from "@cfs/engine";
 import type { Ports, Replicas } from "@cfs/engine";
+import { rulesWithStandbys } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 
 export interface CopyNeedParts {
@@ -43,7 +44,7 @@ export class CopyNeed {
     this.#known = { number, settings: [...new Map(all.map((one) => [JSON.stringify(one), one])).values()] };
   }
 
-  get now(): Pick<ReportRequest, "copiesMin" | "mayReduceCopies"> {
+  get now(): Pick<ReportRequest, "copiesMin" | "mayReduceCopies" | "permitsOneCopy"> {
     const { engine, replicas, keeper, isUp } = this.#parts;
     const { planner } = engine.segments;
     const { census, isCurrent } = engine.overview;
@@ -59,9 +60,12 @@ export class CopyNeed {
       nodes.length >= usual.k + usual.m && (!isCalm || (planner.newTolerance.nodes >= usual.m && census.unplacedFragments === 0));
     // An upgrade alone takes no copy away.
     const hasChosen = settings.some(({ redundancy, placement }) => (redundancy ?? placement) !== undefined);
-    return {
-      copiesMin: copiesFor(Math.max(census.tolerance?.drives ?? 0, ...parities), voterCount, isSpread),
-      mayReduceCopies: isCalm && hasChosen,
-    };
+    const copiesMin = copiesFor(Math.max(census.tolerance?.drives ?? 0, ...parities), voterCount, isSpread);
+    // Moves and recounts come with any load, and take no redundancy away.
+    const isDataWhole =
+      planner.newTolerance.nodes >= usual.m && census.unreadableBytes + census.degradedBytes + census.unplacedFragments === 0;
+    const isWhole = this.#known !== null && isDataWhole && !keeper.hasExposedPayloads && nodes.every(({ number }) => isUp(number));
+    const hasRules = (engine.shards.map?.rulesVersion ?? 1) >= rulesWithStandbys;
+    return { copiesMin, mayReduceCopies: isCalm && hasChosen, permitsOneCopy: copiesMin === 1 && isWhole && hasChosen && hasRules };
   }
 }

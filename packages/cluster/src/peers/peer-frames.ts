@@ -35,6 +35,7 @@ function frameOf(items: readonly PeerItem[]): Frame {
 }
 
 export function framesOf(batch: readonly PeerItem[]): readonly Frame[] {
+  if (batch.length > 0 && batch.reduce((sum, item) => sum + bytesOf(item), 0) <= frameBytesTarget) return [frameOf(batch)];
   const frames: Frame[] = [];
   let items: PeerItem[] = [];
   let sizeBytes = 0;

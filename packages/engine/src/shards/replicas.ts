@@ -372,6 +372,7 @@ function openDriver(
         return machine;
       },
       schedule: schedule ?? ((run) => void setImmediate(run)),
+      scheduleNow: schedule ?? queueMicrotask,
       ...(rules === undefined ? {} : { rules }),
     },
     {

@@ -54,6 +54,8 @@ export class FileGroupLog implements GroupLog {
   #relocate: (() => void) | null = null;
   /** While closing: something became durable, space changed, or the log broke. */
   #onStep: (() => void) | null = null;
+  /** The driver gives the same one with each append, so its listener stays. */
+  #lastSignal: AbortSignal | null = null;
   #isPumping = false;
   #isWatchingRoom = false;
   #broken: CfsError | null = null;
@@ -85,7 +87,7 @@ export class FileGroupLog implements GroupLog {
         onSpace: () => log.#spaceChanged(),
         onBroken: (error) => log.#break(CfsError.from(error)),
       },
-      { ...rest, appliedIndex: null, totalBytesMax: Number.MAX_SAFE_INTEGER },
+      { ...rest, appliedIndex: null, isFlushedByOwner: true, totalBytesMax: Number.MAX_SAFE_INTEGER },
     );
     try {
       log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20);
@@ -151,7 +153,8 @@ export class FileGroupLog implements GroupLog {
       if (this.#closing !== null) return reject(new CfsError("BAD_HANDLE", "the group log is closed"));
       this.recall();
       this.#waiting.push({ updates, signal, resolve, reject, fileId: 0, payloads: [], lastIndex: notYet });
-      signal?.addEventListener("abort", this.#spaceChanged);
+      if (signal !== this.#lastSignal) signal?.addEventListener("abort", this.#spaceChanged);
+      this.#lastSignal = signal;
       this.#pump();
     });
   }
@@ -212,10 +215,7 @@ export class FileGroupLog implements GroupLog {
     while (count < this.#flight.length && (this.#flight[count] as Append).lastIndex <= index) this.#take(this.#flight[count++] as Append);
     const done = this.#flight.splice(0, count);
     this.#relocate?.();
-    for (const { resolve, signal } of done) {
-      signal?.removeEventListener("abort", this.#spaceChanged);
-      resolve();
-    }
+    for (const { resolve } of done) resolve();
     if (this.#durableWaiters.length > 0) this.#tellDurable(index);
     if (this.#waiting.length > 0 || !this.#sink.isDrained) this.#pump();
     this.#offerRoom();
@@ -322,10 +322,7 @@ export class FileGroupLog implements GroupLog {
     if (this.#broken !== null) return;
     this.#broken = new CfsError("IO", "the group log cannot go on: a write failed", { cause: reason });
     if (this.#closing === null) this.#logger.error("the group log is broken", { reason: reason.message });
-    for (const { reject, signal } of [...this.#flight.splice(0), ...this.#waiting.splice(0)]) {
-      signal?.removeEventListener("abort", this.#spaceChanged);
-      reject(this.#broken);
-    }
+    for (const { reject } of [...this.#flight.splice(0), ...this.#waiting.splice(0)]) reject(this.#broken);
     for (const { reject } of this.#durableWaiters.splice(0)) reject(this.#broken);
     this.#roomWaiter?.reject(this.#broken);
     this.#roomWaiter = null;
@@ -432,6 +429,14 @@ export class FileGroupLog implements GroupLog {
   /** Makes the copies that files lack since a drive failed; returns how many files got some. */
   protect(): Promise<number> {
     return this.#journal.protect();
+  }
+
+  permitOneCopy(isPermitted: boolean): Promise<void> {
+    return this.#journal.permitOneCopy(isPermitted);
+  }
+
+  asksForCompaction(): boolean {
+    return this.#reclaimer.asksForCompaction();
   }
 
   place(plan: JournalPlan): Promise<boolean> {

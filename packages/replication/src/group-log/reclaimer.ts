@@ -56,6 +56,7 @@ export class Reclaimer {
   #refusedInFileId = 0;
   /** The search for a thin file goes on behind this one. */
   #searchedFileId = 0;
+  #askedAtBytes = 0;
   movedBytes = 0;
   reclaimedFiles = 0;
 
@@ -73,6 +74,16 @@ export class Reclaimer {
     await this.#retire(isInUse);
     while (await this.#moveBegin(isInUse)) await this.#retire(isInUse);
     if (await this.#movePayloads(isInUse)) await this.#retire(isInUse);
+  }
+
+  /** True a few times in each file, while an earlier one waits in memory for its entries to go. */
+  asksForCompaction(): boolean {
+    const { journal } = this.#parts;
+    const { frameBytes } = journal.statistics;
+    const isWaiting = journal.oldStandbyIds.length > 0;
+    if (isWaiting && frameBytes < this.#askedAtBytes + this.#options.fileBytes / 8) return false;
+    this.#askedAtBytes = frameBytes;
+    return isWaiting;
   }
 
   async #retire(isInUse: PayloadUse): Promise<void> {
@@ -111,6 +122,8 @@ export class Reclaimer {
     await whenDurable(newest.lastIndex);
     while (flight.some(({ fileId }) => fileId !== 0 && fileId <= newest.fileId)) await whenDurable(journal.durableIndex + 1);
     for (const last of newest === oldest ? [oldest] : [newest, oldest]) {
+      // Such a file keeps one copy behind the begin, so a start must be able to do without it.
+      if (journal.oldStandbyIds.some((fileId) => fileId <= last.fileId && payloads.hasEntryIn(fileId))) return false;
       // A list that is too long is searched for dead payloads only once for each new file.
       const wasSearched = this.#refusedInFileId === journal.space.currentFileId && !isFull();
       if (wasSearched && !this.#isWorth(payloads.countUpTo(last.fileId) * rowBytes, files.length)) continue;
@@ -159,7 +172,9 @@ export class Reclaimer {
     if (journal.totalBytes <= reclaimBytes || !journal.space.isNextReady) return false;
     // A full log takes what it can win.
     const bytesMax = isFull() ? (fileBytes * 3) / 4 : Math.min(fileBytes / littleShare, this.#creditBytes);
-    const old = journal.files().flatMap(({ fileId, lastIndex }) => (lastIndex < journal.beginIndex ? [fileId] : []));
+    const old = journal
+      .files()
+      .flatMap(({ fileId, lastIndex, driveIds }) => (lastIndex < journal.beginIndex && driveIds.length > 0 ? [fileId] : []));
     const lookCountMax = payloads.lookCount + looksPerRun;
     for (const fileId of [...old.filter((id) => id > this.#searchedFileId), ...old.filter((id) => id <= this.#searchedFileId)]) {
       const rows = payloads.movable(fileId, isInUse, bytesMax);

@@ -68,24 +68,45 @@ async function check(journal: Journal, log: readonly Written[], applied: number,
   expect(expected).toBe(journal.lastIndex + 1);
 }
 
+/** The power cut may have cost a drive. Then the start must refuse, or lack nothing. */
+async function openWithStandbys(bed: Bed, random: ReturnType<typeof seededRandom>, appliedIndex: number): Promise<Journal> {
+  const options = { appliedIndex, depth: 3, standbyBytesMax: 96 << 10, busyFramesMin: 2 };
+  const mayLose = bed.drives.length >= 3 && bed.failed.length === 0 && bed.durableIndex > 0 && random.next() < 0.5;
+  const lost = mayLose ? bed.drives[Math.floor(random.next() * bed.drives.length)] : undefined;
+  try {
+    const journal = await openOn(
+      bed,
+      options,
+      bed.drives.filter((drive) => drive !== lost),
+    );
+    if (lost !== undefined) bed.failed.push(lost.path);
+    return journal;
+  } catch (reason) {
+    expect(CfsError.from(reason).message).toContain("the only copy of its last writes is missing");
+    return openOn(bed, options);
+  }
+}
+
 async function round(
   bed: Bed,
   weather: Weather,
   random: ReturnType<typeof seededRandom>,
   log: Written[],
   applied: number,
-  salt: number,
+  { salt, hasStandbys }: { salt: number; hasStandbys: boolean },
 ): Promise<number> {
-  const journal = await openOn(bed, { appliedIndex: applied, depth: 3 });
+  const journal = await (hasStandbys ? openWithStandbys(bed, random, applied) : openOn(bed, { appliedIndex: applied, depth: 3 }));
   await check(journal, log, applied, bed.durableIndex);
   bed.durableIndex = journal.lastIndex;
   let isUp = true;
   let retired = applied; // What the state says it holds may not fall below what was let go.
   weather.budget = Math.floor(random.next() * 200);
   let acknowledged = 0;
+  let failedCount = 0;
   weather.onEnd = () => {
     isUp = false;
     acknowledged = bed.durableIndex; // What the dead process would still say counts for nothing.
+    failedCount = bed.failed.length;
     bed.memory.crash();
   };
   while (isUp) {
@@ -93,6 +114,9 @@ async function round(
       const payloadBytes = random.next() < 0.3 ? Math.floor(random.next() * 12_000) : Math.floor(random.next() * 300);
       append(journal, log, { headBytes: 4 + Math.floor(random.next() * 200), payloadBytes, salt });
     }
+    if (hasStandbys) await journal.permitOneCopy(random.next() < 0.97);
+    if (hasStandbys && isUp && bed.drives.length >= 3 && bed.failed.length === 0 && random.next() < 0.01)
+      journal.dropDrive(bed.drives[Math.floor(random.next() * 3)].driveId, new CfsError("IO", "pulled"));
     if (random.next() < 0.05) {
       retired = Math.max(applied, journal.durableIndex - 20);
       await journal.retire(retired, () => false);
@@ -104,24 +128,33 @@ async function round(
     if (!(reason instanceof AggregateError) && CfsError.from(reason).code !== "BAD_HANDLE") throw reason;
   });
   bed.durableIndex = acknowledged;
+  bed.failed.length = failedCount;
   return Math.max(retired, acknowledged - Math.floor(random.next() * 20) - 20);
 }
 
-it.each([false, true])("an acknowledged entry survives every power cut; encrypted: %s", { timeout: 120_000 }, async (isEncrypted) => {
-  expect.hasAssertions();
-  await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.integer({ min: 1, max: 4 }), async (seed, driveCount) => {
-      const weather = new Weather(seed);
-      const random = seededRandom(seed ^ 0x5555);
-      const bed = await bedWith({ seed, driveCount, isEncrypted, schedule: weather.schedule });
-      const log: Written[] = [];
-      let applied = 0;
-      for (let turn = 0; turn < 5; turn++) {
-        bed.broken = null;
-        weather.budget = Number.MAX_SAFE_INTEGER;
-        applied = await round(bed, weather, random, log, applied, turn);
-      }
-    }),
-    { numRuns: Number(process.env["CFS_CRASH_RUNS"] ?? (isEncrypted ? 15 : 40)) },
-  );
-});
+it.each([
+  [false, false],
+  [true, false],
+  [false, true],
+])(
+  "an acknowledged entry survives every power cut; encrypted: %s, standbys: %s",
+  { timeout: 120_000 },
+  async (isEncrypted, hasStandbys) => {
+    expect.hasAssertions();
+    await fc.assert(
+      fc.asyncProperty(fc.integer(), fc.integer({ min: 1, max: 4 }), async (seed, driveCount) => {
+        const weather = new Weather(seed);
+        const random = seededRandom(seed ^ 0x5555);
+        const bed = await bedWith({ seed, driveCount, isEncrypted, schedule: weather.schedule });
+        const log: Written[] = [];
+        let applied = 0;
+        for (let turn = 0; turn < 5; turn++) {
+          bed.broken = null;
+          weather.budget = Number.MAX_SAFE_INTEGER;
+          applied = await round(bed, weather, random, log, applied, { salt: turn, hasStandbys });
+        }
+      }),
+      { numRuns: Number(process.env["CFS_CRASH_RUNS"] ?? (isEncrypted ? 15 : 40)) },
+    );
+  },
+);

@@ -47,6 +47,8 @@ const sparePattern = /^(?:spare|blank)-[0-9a-f]{8}\.log$/;
 const fillingPattern = /^filling-[0-9a-f]{8}\.tmp$/;
 /** A drive keeps at most this many spares; more are deleted, and all of them when its space is needed for something else. */
 const sparesMax = 3;
+/** The packer frees up to so many files at once. A drive keeps them while they are a small share of its free space. */
+const [manySparesMax, manySparesShare] = [16, 1 / 16];
 /** Zeros that are written at once. */
 const fillBytes = 1024 * 1024;
 
@@ -61,6 +63,18 @@ export async function failAfter(reason: unknown, ...cleanups: readonly (() => Pr
   if (failures.length === 0) throw reason;
   const first = CfsError.from(reason);
   throw new CfsError(first.code, first.message, { cause: new AggregateError([reason, ...failures], "the clean-up failed too") });
+}
+
+/** A drive that hangs is dropped by whoever notices. Then nobody waits for `work`, and the result is false. */
+export async function unlessDropped(state: DriveState, work: () => Promise<boolean>): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const giveUp = (): void => resolve(false);
+  state.onDropped.add(giveUp);
+  try {
+    return await Promise.race([work(), promise]);
+  } finally {
+    state.onDropped.delete(giveUp);
+  }
 }
 
 export interface DrivesOptions {
@@ -209,9 +223,10 @@ export class JournalDrives {
     }
   }
 
-  /** The file's content is no longer wanted: it becomes a spare when it has the size and `mayReuse`, or goes. Its handle must be closed. */
-  async discard(state: DriveState, path: string, sizeBytes: number, mayReuse: boolean): Promise<void> {
-    if (mayReuse && state.spares.length < sparesMax && sizeBytes === this.#options.fileBytes) {
+  /** The file's content is no longer wanted: it becomes a spare when it has the size and `reuse` allows it, or goes. Its handle must be closed. */
+  async discard(state: DriveState, path: string, sizeBytes: number, reuse: "none" | "few" | "many"): Promise<void> {
+    const isRoomy = reuse === "many" && manySparesMax * sizeBytes <= manySparesShare * (await this.#io.freeBytes(state.directory));
+    if (reuse !== "none" && state.spares.length < (isRoomy ? manySparesMax : sparesMax) && sizeBytes === this.#options.fileBytes) {
       const spare = `${state.directory}/${this.#randomName("spare", ".log")}`;
       try {
         await this.#io.rename(path, spare);

@@ -5,19 +5,22 @@
  * Invariants: a file id is used once; a file takes frames only when its header is durable on every
  * copy it has then. A drive that failed holds no copy that counts. While two drives are healthy, a
  * file that is written has two copies, unless the plan has one: where a failure leaves fewer, a new
- * copy is made before anything more is acknowledged.
+ * copy is made before anything more is acknowledged. Standbys count (journal-standbys.ts).
  */
 import { assert, CfsError } from "@cfs/core";
 
 import { lacksSpace } from "../device/lack-of-space.ts";
+import { copyFrames } from "./copy-frames.ts";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
-import { JournalDrives } from "./journal-drives.ts";
+import { JournalDrives, unlessDropped } from "./journal-drives.ts";
 import type { FileCopy } from "./journal-file.ts";
-import { LogFile, readFully, withPages } from "./journal-file.ts";
+import { LogFile, withPages } from "./journal-file.ts";
 import { blockBytes, encodeHeader, membersMax, roundUp } from "./journal-format.ts";
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
 import { drivesInTurn, drivesToAdd } from "./journal-plan.ts";
 import type { JournalPlan } from "./journal-plan.ts";
+import { JournalStandbys } from "./journal-standbys.ts";
+import type { JournalTail } from "./journal-tail.ts";
 import { RecordSizes } from "./record-sizes.ts";
 
 /**
@@ -27,7 +30,6 @@ import { RecordSizes } from "./record-sizes.ts";
 const hastyShare = 4;
 /** How long a drive without space is passed over, unless something is retired before. */
 const fullMs = 1000;
-const copyWindowBytes = 1024 * 1024;
 
 export interface FilesListener {
   /** The file can take frames, or has enough copies again. */
@@ -35,6 +37,8 @@ export interface FilesListener {
   /** A file that is to be made begins to wait for space. */
   onSpace(): void;
   whenWritten(file: LogFile): Promise<void>;
+  /** Native code must not write to a file whose copies change. */
+  recall(): void;
   /** No copy can be made or is left. */
   onBroken(reason: Error): void;
   /** `isAsked`: the owner of the log said so, for reasons of its own. */
@@ -61,6 +65,7 @@ export class JournalFiles {
   /** Files that no drive had space for when it was tried last. */
   readonly #lacking: Set<LogFile> = new Set();
   readonly recordSizes: RecordSizes;
+  readonly standbys: JournalStandbys;
   plan: JournalPlan;
   #current: LogFile | null = null;
   #next: LogFile | null = null;
@@ -69,13 +74,24 @@ export class JournalFiles {
   #epochBaseIndex = 0;
   #isClosing = false;
 
-  constructor(parts: JournalParts, settings: JournalSettings, listener: FilesListener) {
+  constructor(parts: JournalParts, settings: JournalSettings, tail: JournalTail, listener: FilesListener) {
     this.#parts = parts;
     this.#settings = settings;
     this.plan = settings;
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
     this.recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
+    this.standbys = new JournalStandbys(parts, settings, this, tail);
+  }
+
+  /** What the file gets may be acknowledged. */
+  hasEnoughCopies({ copies, standbys }: LogFile): boolean {
+    return copies.length > 0 && copies.length + standbys.length >= this.requiredCopies;
+  }
+
+  /** Only zeros tell a torn write from a damaged one, where no other copy or node can. */
+  get #needsZeros(): boolean {
+    return this.wantedCopies === 1 && !this.standbys.isPermitted;
   }
 
   /** Copies that something must have before it is acknowledged. */
@@ -95,7 +111,7 @@ export class JournalFiles {
 
   /** What is appended behind the current file need not wait for the next one. */
   get isNextReady(): boolean {
-    return this.#next !== null && !this.#tasks.has(this.#next) && this.#next.copies.length >= Math.max(1, this.requiredCopies);
+    return this.#next !== null && !this.#tasks.has(this.#next) && this.hasEnoughCopies(this.#next);
   }
 
   get totalBytes(): number {
@@ -169,8 +185,8 @@ export class JournalFiles {
    */
   #prepareNext(): void {
     if (this.#next !== null || this.#current === null || this.#tasks.has(this.#current) || this.#isClosing) return;
-    // With several copies, files are used again, so they keep their full size.
-    this.#next = this.#begin(this.wantedCopies !== 1 || this.recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
+    // Files that are used again keep their full size.
+    this.#next = this.#begin(!this.#needsZeros || this.recordSizes.decideOnZeros() ? this.#settings.fileBytes : this.#unfilledBytes);
   }
 
   #begin(sizeBytes: number = this.#settings.fileBytes): LogFile {
@@ -201,7 +217,18 @@ export class JournalFiles {
       this.#again.add(file);
       return;
     }
-    const made = this.#ensure(file).finally(() => this.#lacking.delete(file));
+    if (this.standbys.has(file)) this.#listener.recall();
+    this.#own(file, this.#ensure(file));
+  }
+
+  /** The file takes no frames until `work` has ended, which begins when none is in flight. */
+  change(file: LogFile, work: () => Promise<void>): void {
+    this.#listener.recall();
+    this.#own(file, this.#listener.whenWritten(file).then(work));
+  }
+
+  #own(file: LogFile, work: Promise<void>): void {
+    const made = work.finally(() => this.#lacking.delete(file));
     const task = made.then(
       () => this.#taskDone(file),
       (reason: unknown) => {
@@ -247,10 +274,11 @@ export class JournalFiles {
   }
 
   async #ensure(file: LogFile): Promise<void> {
+    if (file.header.hasStandbys === true) await this.standbys.end(file);
     while (this.lacksCopies(file) && !this.#isClosing) {
       if (file.copies.length === 0 && file.sentBytes > blockBytes) break;
       const states = this.#choose(file);
-      if (states.length === 0 && file.copies.length >= Math.max(1, this.requiredCopies)) break;
+      if (states.length === 0 && (file.isExpendable || this.hasEnoughCopies(file))) break;
       if (states.length === 0) {
         // A smaller file may fit; where not even that does, something must be given back first.
         if (file.copies.length > 0 || !this.#shrink(file)) await this.#waitForSpace(file);
@@ -261,8 +289,8 @@ export class JournalFiles {
     const isNamed =
       file.header.members.length === Math.min(membersMax, file.copies.length) &&
       file.header.members.every((id) => file.driveIds.includes(id));
-    if (!isNamed && file.copies.length > 0 && !this.#isClosing) await this.#rewriteHeaders(file);
-    if (file.copies.length === 0 && !this.#isClosing)
+    if (!isNamed && file.copies.length > 0 && !this.#isClosing) await this.rewriteHeaders(file);
+    if (file.copies.length === 0 && !file.isExpendable && !this.#isClosing)
       throw new CfsError("IO", `no copy of journal file ${file.fileId} is left on a healthy drive`);
   }
 
@@ -302,30 +330,18 @@ export class JournalFiles {
     const isBlank = file.header.isBlank && states.every((state) => this.drives.givesBlank(state));
     file.header = { ...file.header, members, generation, isBlank };
     const header = encodeHeader(file.header, this.#parts.crc32c);
-    const made = await Promise.all(states.map((state) => this.#addCopyOrGiveUp(file, state, header)));
+    const made = await Promise.all(states.map((state) => unlessDropped(state, () => this.#addCopy(file, state, header))));
     if (made.includes(false) || generation > 1) file.header = { ...file.header, members: [] }; // Not what every copy says: written anew at the end.
-  }
-
-  /** A drive that hangs is dropped by whoever notices; then nobody waits for the copy any more. */
-  async #addCopyOrGiveUp(file: LogFile, state: DriveState, header: Uint8Array): Promise<boolean> {
-    const { promise, resolve } = Promise.withResolvers<boolean>();
-    const giveUp = (): void => resolve(false);
-    state.onDropped.add(giveUp);
-    try {
-      return await Promise.race([this.#addCopy(file, state, header), promise]);
-    } finally {
-      state.onDropped.delete(giveUp);
-    }
   }
 
   async #addCopy(file: LogFile, state: DriveState, header: Uint8Array): Promise<boolean> {
     let copy: FileCopy | null = null;
     try {
       const { sizeBytes } = file.header;
-      const hasZeros = sizeBytes === this.#settings.fileBytes && (this.wantedCopies === 1 || !this.recordSizes.areLarge);
+      const hasZeros = sizeBytes === this.#settings.fileBytes && (this.#needsZeros || !this.recordSizes.areLarge);
       const made = await this.drives.create(state, file.fileId, header, { sizeBytes, hasZeros });
       copy = { state, file: made.file, path: made.path };
-      if (file.sentBytes > blockBytes) await this.#fillCopy(file, copy);
+      if (file.sentBytes > blockBytes) await this.#listener.whenWritten(file).then(copyFrames.bind(null, this.#parts, file, copy));
       if (!state.isHealthy) throw new CfsError("IO", `${state.drive.path} is no longer in use`);
       file.copies.push(copy);
       return true;
@@ -358,65 +374,37 @@ export class JournalFiles {
     );
   }
 
-  /**
-   * Copies every frame that was sent from the first copy that can be read. Records are verified
-   * when they are read.
-   */
-  async #fillCopy(file: LogFile, target: FileCopy): Promise<void> {
-    const { io } = this.#parts;
-    await this.#listener.whenWritten(file);
-    await withPages(io, copyWindowBytes, async (pages) => {
-      for (let at = blockBytes; at < file.sentBytes; at += pages.length) {
-        const window = pages.subarray(0, Math.min(pages.length, file.sentBytes - at));
-        await this.#readAny(file, window, at);
-        await io.write(target.file, [window], at);
-      }
-    });
-  }
-
-  /**
-   * Blocks that no copy can give become zeros: reads of the records there find them wrong, the
-   * others go on.
-   */
-  async #readAny(file: LogFile, window: Uint8Array, offsetBytes: number): Promise<void> {
-    const sources = [...file.copies];
-    for (const copy of sources) if (await this.#tryRead(copy, window, offsetBytes)) return;
-    if (file.copies.length === 0) throw new CfsError("IO", `no copy of journal file ${file.fileId} is left to read`);
-    for (let at = 0; at < window.length; at += blockBytes) {
-      const block = window.subarray(at, at + blockBytes);
-      let isRead = false;
-      for (const copy of sources) isRead ||= await this.#tryRead(copy, block, offsetBytes + at);
-      if (isRead) continue;
-      block.fill(0);
-      this.#parts.log.error("a block of the journal cannot be read from any copy", { fileId: file.fileId, offsetBytes: offsetBytes + at });
-    }
-  }
-
-  #tryRead(copy: FileCopy, target: Uint8Array, offsetBytes: number): Promise<boolean> {
-    return readFully(this.#parts.io, copy.file, target, offsetBytes).then(
-      () => true,
-      () => false,
-    );
-  }
-
   /** Names the members that there are in every copy's header. */
-  async #rewriteHeaders(file: LogFile): Promise<void> {
+  async rewriteHeaders(file: LogFile): Promise<void> {
     file.header = { ...file.header, members: file.driveIds.slice(0, membersMax), generation: file.header.generation + 1 };
     const header = encodeHeader(file.header, this.#parts.crc32c);
-    const write = async (copy: FileCopy): Promise<void> => {
-      while (!(await this.writeHeader(copy, header)) && copy.state.isHealthy && !this.#isClosing) await this.#waitForSpace(file);
-    };
-    await Promise.all([...file.copies].map(write));
+    await Promise.all([...file.copies].map((copy) => this.insist(file, copy, () => this.#putHeader(copy, header))));
+  }
+
+  /** Repeats `write` while it lacks space. False: the drive was dropped, or the journal closes. */
+  async insist(file: LogFile, copy: FileCopy, write: () => Promise<void>): Promise<boolean> {
+    while (!(await unlessDropped(copy.state, () => this.#attempt(copy, write)))) {
+      if (!copy.state.isHealthy || this.#isClosing) return false;
+      await this.#waitForSpace(file);
+    }
+    return true;
   }
 
   /** False when it failed. A file system that copies on write may lack space even for this. */
-  async writeHeader(copy: FileCopy, header: Uint8Array): Promise<boolean> {
-    const { io } = this.#parts;
+  writeHeader(copy: FileCopy, header: Uint8Array): Promise<boolean> {
+    return this.#attempt(copy, () => this.#putHeader(copy, header));
+  }
+
+  #putHeader(copy: FileCopy, header: Uint8Array): Promise<void> {
+    return withPages(this.#parts.io, blockBytes, (block) => {
+      block.set(header);
+      return this.#parts.io.write(copy.file, [block], 0);
+    });
+  }
+
+  async #attempt(copy: FileCopy, write: () => Promise<void>): Promise<boolean> {
     try {
-      await withPages(io, blockBytes, (block) => {
-        block.set(header);
-        return io.write(copy.file, [block], 0);
-      });
+      await write();
       return true;
     } catch (reason) {
       this.#writeFailed(copy.state, CfsError.from(reason));
@@ -448,6 +436,7 @@ export class JournalFiles {
       const copy = file?.drop(state) ?? null;
       if (copy !== null) this.#abandon(copy);
     }
+    for (const file of this.standbys.files) this.ensure(file);
     this.#listener.onDriveFailed(state.drive, reason, isAsked);
     this.ensureNext();
     for (const file of this.#tasks.keys()) this.ensure(file);
@@ -458,10 +447,16 @@ export class JournalFiles {
     for (const wake of [...this.#spaceWaiters]) wake();
   }
 
+  /** No start needs the file. Other nodes have its payloads too, so one copy is enough. */
+  async releaseStandbys(file: LogFile): Promise<void> {
+    if (!this.isBusy(file)) await Promise.all(this.standbys.release(file).map((copy) => this.#discardCopy(copy)));
+  }
+
   /** The file's content is no longer wanted, on any copy. */
   async discard(file: LogFile): Promise<void> {
     this.files.delete(file.fileId);
     await this.settled(file);
+    if (this.standbys.has(file)) await this.releaseStandbys(file);
     const copies = file.copies.splice(0);
     await Promise.all(copies.map((copy) => this.#discardCopy(copy)));
     this.#wakeSpaceWaiters();
@@ -470,9 +465,8 @@ export class JournalFiles {
   async #discardCopy(copy: FileCopy): Promise<void> {
     try {
       await this.#parts.io.close(copy.file);
-      // A lone copy has no other to tell a torn write from a damaged one: its file must be zeros
-      // before it is written.
-      await this.drives.discard(copy.state, copy.path, copy.file.sizeBytes, this.wantedCopies > 1);
+      const reuse = this.#needsZeros ? "none" : this.standbys.isPermitted ? "many" : "few";
+      await this.drives.discard(copy.state, copy.path, copy.file.sizeBytes, reuse);
       copy.state.fullUntilMs = 0;
     } catch (reason) {
       if (copy.state.isHealthy) this.dropDrive(copy.state, CfsError.from(reason));
@@ -488,10 +482,13 @@ export class JournalFiles {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.recordSizes.watch(null);
+    this.standbys.permit(false);
     this.#wakeSpaceWaiters();
     while (this.#tasks.size > 0) await Promise.all(this.#tasks.values());
     const files = [...this.files.values(), ...(this.#next === null ? [] : [this.#next])];
-    const copies = [...this.strays, ...files.flatMap((file) => file.copies)];
+    // A start that has failed has not filled the standbys that it found.
+    for (const file of files) if (file.header.hasStandbys === true && this.#current !== null) await this.standbys.end(file);
+    const copies = [...this.strays, ...files.flatMap((file) => [...file.copies, ...file.standbys])];
     const outcomes = await Promise.allSettled(copies.map((copy) => this.#parts.io.close(copy.file)));
     const failures = outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason as unknown] : []));
     if (failures.length > 0) throw new AggregateError(failures, "journal files could not be closed");

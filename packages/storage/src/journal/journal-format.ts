@@ -6,6 +6,7 @@
  *
  * Header: | magic "CFSJRNL\1" 8 | crc32c of bytes 12..headerBytes 4 | version 4 | fileId 4 | epoch 4 | epochBaseIndex 8 | nonce 8 |
  *         | sizeBytes 8 | generation 4 | memberCount 2 | isBlank 2 | clusterId 16 | nodeId 16 | member drive ids, 16 each, at most 8 |
+ *         | at byte 216: hasStandbys 1 |
  * Record: | magic 4 | frameCrc 4 | frameBytes 4 | filledSectors 4 | crc32c of bytes 20..72 and the head 4 | fileId 4 | recordOffsetBytes 4 |
  *         | nonce 8 | index 8 | durableIndex 8 | beginIndex 8 | headBytes 4 | payloadBytes 4 | payloadCrc 4 | head | payload |
  *         | zeros to a multiple of 8 |
@@ -69,6 +70,8 @@ export interface FileHeader {
   readonly generation: number;
   /** Every copy was zeros before this use of the file. */
   readonly isBlank: boolean;
+  /** Only the first member may have all frames (journal-standbys.ts). Never set before rules 11. */
+  readonly hasStandbys?: boolean;
   readonly clusterId: string;
   readonly nodeId: string;
   readonly members: readonly string[];
@@ -132,6 +135,7 @@ export function encodeHeader(header: FileHeader, crc32c: Crc32c): Buffer {
   block.writeUInt32LE(header.generation, 48);
   block.writeUInt16LE(header.members.length, 52);
   block.writeUInt16LE(header.isBlank ? 1 : 0, 54);
+  block.writeUInt8(header.hasStandbys === true ? 1 : 0, 216);
   writeId(block, header.clusterId, 56);
   writeId(block, header.nodeId, 72);
   header.members.forEach((id, position) => writeId(block, id, 88 + position * 16));
@@ -167,6 +171,7 @@ export function decodeHeader(bytes: Uint8Array, crc32c: Crc32c): FileHeader | nu
     clusterId: block.toString("hex", 56, 72),
     nodeId: block.toString("hex", 72, 88),
     members,
+    ...(block[216] === 1 && { hasStandbys: true }),
   };
 }
 

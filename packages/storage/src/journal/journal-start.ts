@@ -60,6 +60,12 @@ interface FoundCopy {
   readonly failure: CfsError | null;
 }
 
+/** A file without a whole header in any copy. */
+interface Headless {
+  readonly id: number;
+  readonly copies: readonly FoundCopy[];
+}
+
 /** What is read at once; the longest record and a block fit. */
 const windowBytesMax = 4 * 1024 * 1024;
 
@@ -81,7 +87,11 @@ export async function startJournal(
   if (unknown !== undefined) throw unknown.reason;
   const [first] = failed;
   if (first !== undefined && failed.length === drives.length) throw first.reason;
-  const all = groupCopies(found, settings);
+  const headless: Headless[] = [];
+  const all = groupCopies(found, settings, headless);
+  // Only a file that has given up its standbys has one copy, while the plan has more.
+  const fatal = headless.find(({ copies }) => copies.length > 1 || settings.copyCount === 1 || drives.length === 1);
+  if (fatal !== undefined) throw headerError(fatal);
   for (const file of all) {
     files.files.set(file.fileId, file);
     for (const copy of file.copies) files.strays.delete(copy);
@@ -97,12 +107,16 @@ export async function startJournal(
   const scan = scanner(parts, all);
   const appliedIndex = settings.appliedIndex ?? (await ownBegin(all, firsts, scan)) - 1;
   const begin = firstToScan(firsts, appliedIndex);
+  const neededId = (firsts[begin] ?? Infinity) <= appliedIndex + 1 ? (all[begin] as LogFile).fileId : 0;
+  for (const one of headless) await passOver(parts, files, one, neededId);
   all.slice(0, begin).forEach((file, position) => {
     file.firstIndex = firsts[position] ?? 0;
     file.lastIndex = appliedIndex;
     file.endBytes = file.header.sizeBytes;
     file.sentBytes = file.endBytes;
+    if (file.header.hasStandbys === true) for (const copy of file.leaveAlone()) files.strays.add(copy);
   });
+  for (const file of all.slice(begin)) await mustHaveWrittenCopy(file, scan, settings);
   const used = await usedFiles(parts, all.slice(begin), firsts.slice(begin));
   const recovered = await recover(used, scan, appliedIndex);
   await refuseDamage(parts, { all, used }, recovered, scan);
@@ -149,7 +163,7 @@ export async function readHeader(parts: JournalParts, file: IoFile): Promise<Fil
  * Files by id, each with the copies that are of one use of that id: the newest epoch's. A copy whose header is damaged belongs where another's
  * header names its drive; its records carry the nonce and are judged one by one.
  */
-function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): LogFile[] {
+function groupCopies(found: readonly FoundCopy[], settings: JournalSettings, headless: Headless[]): LogFile[] {
   const ids = [...new Set(found.map((one) => one.fileId))].toSorted((a, b) => a - b);
   const files: LogFile[] = [];
   for (const id of ids) {
@@ -157,16 +171,8 @@ function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): Lo
     const headers = copies.flatMap((one) => (one.header === null ? [] : [one.header]));
     const best = headers.toSorted((a, b) => b.epoch - a.epoch || b.generation - a.generation)[0];
     if (best === undefined) {
-      const paths = copies.map((one) => one.copy.path).join(", ");
-      // It may be whole: nobody should give it up because of a cable.
-      const failure = copies.find((one) => one.failure !== null)?.failure ?? null;
-      if (failure !== null)
-        throw new CfsError("IO", `journal file ${id} cannot be read (${paths}): ${failure.text}; check its drive and start again`, {
-          cause: failure,
-        });
-      throw new CfsError("CORRUPT", `the header of journal file ${id} is damaged in every copy (${paths})`, {
-        details: { next: stepsAfterLoss },
-      });
+      headless.push({ id, copies });
+      continue;
     }
     if (best.clusterId !== settings.clusterId || best.nodeId !== settings.nodeId) {
       throw new CfsError(
@@ -184,6 +190,24 @@ function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): Lo
   return files;
 }
 
+function headerError({ id, copies }: Headless): CfsError {
+  const paths = copies.map((one) => one.copy.path).join(", ");
+  // It may be whole: nobody should give it up because of a cable.
+  const cause = copies.find((one) => one.failure !== null)?.failure ?? null;
+  if (cause !== null)
+    return new CfsError("IO", `journal file ${id} cannot be read (${paths}): ${cause.text}; check its drive and start again`, { cause });
+  return new CfsError("CORRUPT", `the header of journal file ${id} is damaged in every copy (${paths})`, {
+    details: { next: stepsAfterLoss },
+  });
+}
+
+/** A file before the needed ones counts as missing. It stays on its drive, because it may be whole. */
+async function passOver(parts: JournalParts, files: JournalFiles, file: Headless, neededId: number): Promise<void> {
+  if (file.id >= neededId) throw headerError(file);
+  parts.log.error("the journal goes on without an old file", { reason: headerError(file).message });
+  for (const { copy } of file.copies) if (files.strays.delete(copy)) await parts.io.close(copy.file);
+}
+
 /** With two members of the newest file away, what is here may be old: they could have gone on without this drive. */
 function checkMembers(files: readonly LogFile[], drives: readonly JournalDrive[], settings: JournalSettings): void {
   const newest = files.at(-1);
@@ -198,6 +222,24 @@ function checkMembers(files: readonly LogFile[], drives: readonly JournalDrive[]
     "mount these drives, give each with --data, and start again; if they are lost forever, start once with --degraded, " +
     "which loses the data that only they have, and then run: cfs fsck";
   throw new CfsError("NO_DEVICE", message, { details: { fileId: newest.fileId, missingCount: missing.length, next } });
+}
+
+/** Standbys lack votes and entries that other nodes count on. So `acceptMissing` does not apply. */
+async function mustHaveWrittenCopy(file: LogFile, scan: ScanFile, settings: JournalSettings): Promise<void> {
+  const { header, writtenCopies } = file;
+  if (header.hasStandbys !== true) return;
+  const [copy] = writtenCopies;
+  // What cannot be read would pass for the end of the log.
+  const isThere = copy !== undefined && copy.file.sizeBytes >= header.sizeBytes;
+  if (isThere && (await scan(file))[file.copies.indexOf(copy)]?.unreadableCount === 0) return;
+  const fault = copy === undefined ? "missing" : "unreadable";
+  const drive = settings.driveName(header.members[0] as string);
+  const next =
+    "bring that drive back, and start again; if it is lost, keep the other drives as they are, " +
+    'and see "Journal and state" in docs/operating/drives.md';
+  throw new CfsError("NO_DEVICE", `the server has crashed under load, and the only copy of its last writes is ${fault}: ${drive}`, {
+    details: { fileId: header.fileId, next },
+  });
 }
 
 async function repairHeaders(
@@ -319,6 +361,7 @@ async function settleChain(parts: JournalParts, files: JournalFiles, chain: File
     try {
       if (whole !== null) await copyRuns(parts, chain, missing, whole, copy);
       else await copyRecords(parts, chain, missing, copies, copy);
+      if (!file.writtenCopies.includes(copy)) continue;
       counts.repairedCount += missing.length;
       parts.log.warn("copied missing entries of a journal file from another drive", { path: copy.path, count: missing.length });
     } catch (reason) {
@@ -326,7 +369,7 @@ async function settleChain(parts: JournalParts, files: JournalFiles, chain: File
       if (copy.state.isHealthy) files.dropDrive(copy.state, CfsError.from(reason));
     }
   }
-  if (file.copies.length < files.requiredCopies) {
+  if (file.copies.length < files.requiredCopies || file.header.hasStandbys === true) {
     files.ensure(file);
     await files.settled(file);
   }

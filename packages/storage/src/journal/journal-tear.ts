@@ -3,8 +3,8 @@
  * was never acknowledged and is void, the second is lost data. Only files that were zeros before
  * they were written can tell (journal-format.ts); with several copies the others help.
  *
- * An acknowledged frame is on every copy. So one copy that lacks a part of it, or all of it, proves
- * that nobody was told.
+ * An acknowledged frame is on every written copy. So one copy that lacks a part of it, or all of
+ * it, proves that nobody was told.
  */
 import { readFully, withPages } from "./journal-file.ts";
 import type { FileCopy, FileParts, LogFile } from "./journal-file.ts";
@@ -33,8 +33,8 @@ export async function findDamage(
   for (const { file, end } of files) {
     if (!file.header.isBlank) return null;
     const from = end ?? { endBytes: blockBytes, frameOffsetBytes: blockBytes };
-    const verdicts = await Promise.all(file.copies.map((copy) => judge(parts, file, copy, from).catch((): Verdict => "unknown")));
-    if (verdicts.every((verdict) => verdict === "damaged")) return file.copies.map(({ path }) => path).join(", ");
+    const verdicts = await Promise.all(file.writtenCopies.map((copy) => judge(parts, file, copy, from).catch((): Verdict => "unknown")));
+    if (verdicts.every((verdict) => verdict === "damaged")) return file.writtenCopies.map(({ path }) => path).join(", ");
     if (!verdicts.every((verdict) => verdict === "absent")) return null;
   }
   return null;

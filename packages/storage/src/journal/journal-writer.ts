@@ -8,6 +8,7 @@
  */
 import { assert, CfsError, currentSpan, endWith } from "@cfs/core";
 
+import { lacksSpace } from "../device/lack-of-space.ts";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
 import type { FileCopy, LogFile } from "./journal-file.ts";
 import { JournalFiles } from "./journal-files.ts";
@@ -37,10 +38,6 @@ export interface WriterCounts {
 
 /** How long after a drive had no space a write is tried again. */
 const fullMs = 500;
-
-function isFull({ code }: CfsError): boolean {
-  return code === "NO_SPACE" || code === "QUOTA";
-}
 
 export class JournalWriter {
   readonly counts: WriterCounts = { appendCount: 0, nativeCount: 0, frameCount: 0, frameBytes: 0, stallCount: 0 };
@@ -78,10 +75,11 @@ export class JournalWriter {
     this.#tail = tail;
     this.#loans = new JournalLoans(tail, parts.crc32c, () => this.recall());
     this.#flush = () => this.#turnEnded();
-    this.files = new JournalFiles(parts, settings, {
+    this.files = new JournalFiles(parts, settings, tail, {
       onReady: (file) => this.#fileReady(file),
       onSpace: () => this.#spaceChanged(),
       whenWritten: (file) => this.#whenWritten(file),
+      recall: () => this.recall(),
       onBroken: (reason) => this.#break(reason),
       onDriveFailed: (drive, reason, isAsked) => this.#driveFailed(drive, reason, isAsked),
     });
@@ -171,7 +169,7 @@ export class JournalWriter {
     if (file.firstIndex === 0) file.firstIndex = index;
     file.lastIndex = index;
     this.counts.appendCount++;
-    this.#schedule();
+    if (!this.#settings.isFlushedByOwner) this.#schedule();
     return { index, fileId: file.fileId, recordOffsetBytes };
   }
 
@@ -179,7 +177,8 @@ export class JournalWriter {
   lend(borrower: JournalBorrower): boolean {
     const { current, files } = this;
     if (this.#pendingBytes > 0 || this.#mustRoll || this.#isClosing || !this.hasRoom || this.lacksSpace) return false;
-    if (files.isBusy(current) || current.copies.length < Math.max(1, files.requiredCopies)) return false;
+    files.standbys.review(current, this.#durableIndex);
+    if (files.isBusy(current) || !files.hasEnoughCopies(current)) return false;
     return this.#loans.begin(borrower, current, this);
   }
 
@@ -195,6 +194,7 @@ export class JournalWriter {
     this.#lastIndex = news.lastIndex;
     for (const milliseconds of news.writeMs) this.#listener.onSynced?.(milliseconds);
     this.files.recordSizes.wake();
+    this.files.standbys.sent(loan.file, news.writeMs.length);
     if (news.flight.length > 0) this.#adoptFlight(loan);
     assert(this.#pendingBytes > 0 || this.#durableIndex === this.#lastIndex, "each lent record is durable or in flight");
     loan.borrower.onEnded(records, news);
@@ -266,7 +266,7 @@ export class JournalWriter {
       if (this.#queue.length === 0 && this.#frame !== null) this.#seal(this.#frame);
       const frame = this.#queue[0];
       if (frame === undefined || this.files.isBusy(frame.file)) return;
-      if (frame.file.copies.length < Math.max(1, this.files.requiredCopies)) return this.files.ensure(frame.file);
+      if (!this.files.hasEnoughCopies(frame.file)) return this.files.ensure(frame.file);
       this.#queue.shift();
       const views = this.#launch(frame);
       for (const copy of [...frame.file.copies]) this.#write(frame, copy, views);
@@ -284,6 +284,7 @@ export class JournalWriter {
     file.sentBytes = frame.offsetBytes + frame.sizeBytes;
     this.#flight.push(frame);
     this.files.recordSizes.wake();
+    this.files.standbys.sent(file, 1);
     this.counts.frameCount++;
     this.counts.frameBytes += frame.sizeBytes;
     this.#watch();
@@ -308,7 +309,7 @@ export class JournalWriter {
       (reason: unknown) => {
         if (again !== null) this.#fullWrites.delete(again);
         const error = CfsError.from(reason);
-        if (isFull(error) && copy.state.isHealthy && !this.#isClosing) this.#writeLater(frame, copy, views);
+        if (lacksSpace(error) && copy.state.isHealthy && !this.#isClosing) this.#writeLater(frame, copy, views);
         else this.#written(frame, copy, error);
       },
     );
@@ -380,7 +381,7 @@ export class JournalWriter {
     if (this.#broken !== null || frame.outstanding === null || frame.outstanding.size > 0) return false;
     const { file } = frame;
     if (this.files.isBusy(file)) return false;
-    if (file.copies.length >= Math.max(1, this.files.requiredCopies)) return true;
+    if (this.files.hasEnoughCopies(file)) return true;
     // Its copies are made from one that holds every frame in flight: the others of this file must have arrived there first.
     if (this.#flight.every((other) => other.file !== file || other.outstanding?.size === 0)) this.files.ensure(file);
     return false;
@@ -388,7 +389,8 @@ export class JournalWriter {
 
   #afterDurable(): void {
     if (this.#tail.heldBytes > this.#settings.cacheBytes) this.#tail.trim();
-    this.#offerRoom();
+    if (!this.#isClosing) this.files.standbys.review(this.current, this.#durableIndex);
+    this.offerRoom();
     if (this.#pendingBytes === 0) this.#onIdle?.();
   }
 
@@ -425,7 +427,9 @@ export class JournalWriter {
     const now = this.#parts.clock.monotonicMs();
     const late = new Set<DriveState>();
     for (const frame of this.#flight) {
-      if (now - frame.submittedMs < this.#settings.stallMs || frame.doneCount === 0) continue;
+      if (now - frame.submittedMs < this.#settings.stallMs) continue;
+      if (this.files.standbys.has(frame.file)) this.files.ensure(frame.file);
+      if (frame.doneCount === 0 && (frame.outstanding?.size ?? 0) >= frame.file.copies.length) continue;
       for (const copy of frame.outstanding ?? []) late.add(copy.state);
     }
     for (const state of late) {
@@ -472,10 +476,6 @@ export class JournalWriter {
 
   /** To be called when something was given back. */
   offerRoom(): void {
-    this.#offerRoom();
-  }
-
-  #offerRoom(): void {
     if (this.#roomWaiters === null || !this.hasRoom) return;
     this.#roomWaiters.resolve();
     this.#roomWaiters = null;

@@ -17,6 +17,7 @@ import { logName } from "./journal-drives.ts";
 import type { FileCounts, FileParts, LogFile, RecordBytes, WantedRecord } from "./journal-file.ts";
 import { readCopy, readRun, repairCopy, withPages } from "./journal-file.ts";
 import { payloadIn } from "./journal-format.ts";
+import type { JournalFileInfo, JournalFolder, JournalSpace, JournalStatistics } from "./journal-info.ts";
 import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
 import { settingsOf } from "./journal-options.ts";
@@ -27,47 +28,7 @@ import type { ReplayRecord } from "./journal-start.ts";
 import { readHeader, replayChains, startJournal } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import { JournalWriter } from "./journal-writer.ts";
-import type { RecordPlace, WriterCounts } from "./journal-writer.ts";
-
-export interface JournalFileInfo {
-  readonly fileId: number;
-  /**
-   * 0 while the file has no record. For files older than the applied index at the last start,
-   * firstIndex is exact and lastIndex a bound.
-   */
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  readonly sizeBytes: number;
-  readonly usedBytes: number;
-  readonly driveIds: readonly string[];
-}
-
-export interface JournalFolder extends Pick<DriveState, "directory" | "otherNames"> {
-  readonly driveId: string;
-  readonly isHome: boolean;
-}
-
-export interface JournalSpace {
-  readonly currentFileId: number;
-  /** Bytes that fit the current file. */
-  readonly leftBytes: number;
-  /** The one after it can take records at once. */
-  readonly isNextReady: boolean;
-  /** A file or a write waits for space on a drive. */
-  readonly lacksSpace: boolean;
-}
-
-export interface JournalStatistics extends Readonly<WriterCounts>, Readonly<FileCounts> {
-  readonly lastIndex: number;
-  readonly durableIndex: number;
-  readonly pendingBytes: number;
-  readonly cachedBytes: number;
-  readonly fileCount: number;
-  /** Of one copy. */
-  readonly totalBytes: number;
-  readonly cacheHitCount: number;
-  readonly driveReadCount: number;
-}
+import type { RecordPlace } from "./journal-writer.ts";
 
 export class Journal {
   readonly #parts: JournalParts;
@@ -319,17 +280,30 @@ export class Journal {
 
   /**
    * Lets go of the files whose entries are all at or below `upToIndex` (durable in the state) and
-   * of which `isFileLive` says no to living payloads. Returns how many.
+   * of which `isFileLive` says no to living payloads. Returns how many. The others lose
+   * their standbys.
    */
   async retire(upToIndex: number, isFileLive: (fileId: number) => boolean): Promise<number> {
     const { files, current } = this.#writer;
-    const gone = [...files.files.values()].filter(
-      (file) =>
-        file !== current && file.lastIndex <= Math.min(upToIndex, this.durableIndex) && file.readerCount === 0 && !isFileLive(file.fileId),
-    );
+    const old = [...files.files.values()].filter((file) => file !== current && file.lastIndex <= Math.min(upToIndex, this.durableIndex));
+    const gone = old.filter((file) => file.readerCount === 0 && !isFileLive(file.fileId));
     for (const file of gone) await files.discard(file);
+    for (const file of old) if (files.standbys.has(file)) await files.releaseStandbys(file);
     if (gone.length > 0) this.#writer.offerRoom();
     return gone.length;
+  }
+
+  /** Whether the cluster can afford to lose this journal with one drive (journal-standbys.ts). */
+  async permitOneCopy(isPermitted: boolean): Promise<void> {
+    const { files } = this.#writer;
+    if (this.#closing !== null) return;
+    files.standbys.permit(isPermitted);
+    if (!files.standbys.isPermitted) await this.#protect((file) => file.isExpendable);
+  }
+
+  /** The files before the current one that are in memory, until `retire` passes their entries. */
+  get oldStandbyIds(): number[] {
+    return this.#writer.files.standbys.files.flatMap((file) => (file === this.#writer.current ? [] : file.fileId));
   }
 
   /**
@@ -337,12 +311,16 @@ export class Journal {
    * other; returns how many files got some. To be called after such an event; new files have theirs
    * anyway.
    */
-  async protect(): Promise<number> {
+  protect(): Promise<number> {
+    return this.#protect(() => true);
+  }
+
+  async #protect(isMeant: (file: LogFile) => boolean): Promise<number> {
     const { files } = this.#writer;
     let count = 0;
     for (const file of [...files.files.values()]) {
       const had = file.copies.length;
-      if (had === 0 || !files.lacksCopies(file) || this.#closing !== null || this.#writer.broken !== null) continue;
+      if (had === 0 || !isMeant(file) || !files.lacksCopies(file) || this.#closing !== null || this.#writer.broken !== null) continue;
       file.readerCount++;
       this.recall();
       files.ensure(file);
@@ -361,17 +339,19 @@ export class Journal {
     const { files } = this.#writer;
     if (this.#closing !== null || this.#writer.broken !== null) return false;
     const becomesLone = plan.copyCount === 1 && files.plan.copyCount > 1;
-    if (plan !== files.plan) this.recall();
+    const isNew = plan !== files.plan;
+    const isMeant = (file: LogFile): boolean => isNew || !(file.isExpendable || files.standbys.has(file));
+    if (isNew) this.recall();
     files.plan = plan;
     // A lone copy needs a file of zeros.
     if (becomesLone) for (const driveId of plan.preferredIds) await this.giveBackSpares(driveId);
     const renewing = files.renewNext();
     const isReady = files.isNextReady;
     await renewing;
-    await this.protect();
+    await this.#protect(isMeant);
     if (!isReady || !files.isNextReady) return false;
     if (this.#writer.current.copies.length > files.wantedCopies) this.#writer.leaveFile();
-    return [...files.files.values()].every((file) => file.copies.length === 0 || !files.lacksCopies(file));
+    return [...files.files.values()].every((file) => file.copies.length === 0 || !isMeant(file) || !files.lacksCopies(file));
   }
 
   /**
@@ -453,6 +433,8 @@ export class Journal {
       lastIndex: file.lastIndex,
       sizeBytes: file.header.sizeBytes,
       usedBytes: file.endBytes,
+      standbyCount: file.standbys.length,
+      isExpendable: file.isExpendable,
       driveIds: file.driveIds,
     }));
   }
@@ -464,6 +446,7 @@ export class Journal {
       durableIndex,
       pendingBytes,
       cachedBytes: this.#tail.heldBytes,
+      standbyBytes: files.standbys.usedBytes,
       fileCount: files.files.size,
       totalBytes: files.totalBytes,
       ...counts,

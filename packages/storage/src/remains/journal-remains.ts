@@ -19,6 +19,8 @@ import type { DriveRemains, RemainingFile } from "./drive-remains.ts";
 interface FoundFile {
   readonly header: FileHeader;
   readonly copies: readonly RemainingFile[];
+  /** The only copy with its last records is missing. */
+  readonly isCut: boolean;
 }
 
 export interface RecordPlace {
@@ -41,9 +43,12 @@ export class JournalRemains {
     for (const fileId of [...new Set(drives.flatMap((drive) => [...drive.journal.keys()]))].sort((one, other) => one - other)) {
       const copies = drives.flatMap((drive) => drive.journal.get(fileId) ?? []);
       const headers = await Promise.all(copies.map(async (copy) => decodeHeader(await copy.read(0, blockBytes), crc32c)));
-      const [header] = headers.flatMap((one) => (one?.fileId === fileId ? one : [])).sort((one, other) => other.epoch - one.epoch);
+      const [header] = headers
+        .flatMap((one) => (one?.fileId === fileId ? one : []))
+        .sort((one, other) => other.epoch - one.epoch || other.generation - one.generation);
+      const hasWritten = drives.some((drive) => drive.journal.has(fileId) && drive.identity?.driveId === header?.members[0]);
       if (header === undefined) journal.hasLoss = true;
-      else journal.#files.set(fileId, { header, copies });
+      else journal.#files.set(fileId, { header, copies, isCut: header.hasStandbys === true && !hasWritten });
     }
     return journal;
   }
@@ -68,6 +73,7 @@ export class JournalRemains {
         [lastIndex, beginIndex] = [index, Math.max(beginIndex, info.beginIndex)];
         visit(head, { fileId, offsetBytes, sizeBytes: payloadBytes });
       }
+      if (file.isCut) lostIndex = Math.max(lostIndex, lastIndex + 1);
     }
     this.hasLoss ||= lostIndex >= beginIndex;
   }

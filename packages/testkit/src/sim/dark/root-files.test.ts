@@ -83,6 +83,8 @@ test("on six servers, a synced write in the root costs what it costs in a subdir
   expect(root).toMatchObject({ create: { commands: 4, runs: 14 }, write: { commands: 1, runs: 1 } });
   expect(first).toMatchObject({ create: { commands: 1, runs: 6 }, write: { commands: 1, runs: 6 } });
   expect(sub.write.messages / root.write.messages).toBeGreaterThan(0.95);
+  // Only two followers hear of each create at once.
+  expect(first.create.messages).toBeLessThan(10);
 });
 
 test("NFS clones between old and new files of the root, and keeps their holes", async () => {
