@@ -98,6 +98,7 @@ export {
   rulesWithDerivedKeys,
   rulesWithRestoreJobs,
   rulesWithShrink,
+  rulesWithStandbys,
   rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {
