@@ -26,7 +26,7 @@ const commandWireBytes = 128;
 /** Chains can break up. With this weight, the smallest send window has 128 of their commands. */
 const chainedWindowBytes = 2048;
 
-/** What makes a command slow: a payload, several shards (alone or in a chain), or extents to free. */
+/** What slows a command: a payload, several shards (also in a chain), or extents to free. */
 export type Burden = "none" | "payload" | "crossing" | "chained" | "freeing";
 
 /**
