@@ -5,7 +5,18 @@
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv, regionBytes, rulesWithDerivedKeys } from "@cfs/namespace";
-import type { ChunkShape, Command, DriveSite, KvKey, MakeNode, Moment, OrderedKv, SnapshotChange, Write, WriteSource } from "@cfs/namespace";
+import type {
+  ChunkShape,
+  Command,
+  DriveSite,
+  KvKey,
+  MakeNode,
+  Moment,
+  OrderedKv,
+  SnapshotChange,
+  Write,
+  WriteSource,
+} from "@cfs/namespace";
 import { MemoryShards } from "../../packages/testkit/src/memory-shards.ts";
 import { inlineBytesOf, tableBytesOf } from "./hollow-segments.ts";
 import { code, dataBytes, files, fragmentBytes, parts, width } from "./layout.ts";
@@ -47,7 +58,7 @@ export function addTops(layout: Layout, records: readonly Records[]): void {
   shards.states.forEach((state, shard) => store(state, records[shard] as Records));
 }
 
-/** Real shards get it with their first gigabytes. Without it, a start would rewrite all segments. */
+/** Real shards get it with their first gigabytes. Else a start would rewrite all segments. */
 function addTopology(states: readonly KvState[]): void {
   const drives = new Map<number, DriveSite>();
   for (const { index, driveClass = "" } of states[0]?.superblock()?.drives ?? []) {
