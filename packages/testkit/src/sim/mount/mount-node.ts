@@ -138,7 +138,7 @@ export class MountNode {
     const logger = this.#parts.logger(process.id);
     const session = await this.#open(clock, machineClock, logger);
     session.sender = simSender({ ...this.#parts, process, session, clock, logger });
-    if (!this.sharesWork) Object.defineProperty(session, "sharesWork", { get: () => false, set: () => undefined });
+    if (!this.sharesWork) Object.defineProperty(session, "sharesWork", { get: () => false, set: () => {} });
     rules.session(session);
     const cache = rules.cache?.({ sim, process, session, clock, logger, random: this.#parts.random.fork(`cache ${process.life}`) });
     const direct = this.#parts.plan.hasUsualSizes === true && { reader: simReader({ ...this.#parts, process, session, clock, logger }) };
