@@ -54,6 +54,7 @@ test.skipIf(reason !== null)(
       await write(20);
       await file.close();
       await Promise.all(cluster.nodes.map((one) => one.end("SIGKILL")));
+      node.flags = ["--degraded", ...node.flags];
       await Promise.all(cluster.nodes.map((one) => cluster.restart(one)));
       const fresh = await cluster.mount("fresh", await cluster.serving());
       expect(content.equals(await readFile(`${fresh.path}/a/file`))).toBe(true);
