@@ -69,8 +69,9 @@ test("a run that ends behind reserved space is stored, although the drives have 
   const at = await mounted(bed);
   await at.vfs.allocate(at.handle, 0, 0, 10 * callBytes, root);
   await at.vfs.sync(at.handle, false);
-  vi.spyOn(bed.engine.capacity, "availableBytes", "get").mockReturnValue(0);
   for (let call = 0; call < 12; call++) await at.write(call * callBytes);
+  expect(at.inode()?.sizeBytes).toBe(10 * callBytes);
+  vi.spyOn(bed.engine.capacity, "availableBytes", "get").mockReturnValue(0);
   await at.vfs.sync(at.handle, false);
   expect(await at.isRight(0, 12 * callBytes)).toBe(true);
   await expect(async () => at.write(12 * callBytes)).rejects.toMatchObject({ code: "NO_SPACE" });
