@@ -31,6 +31,11 @@ export async function runJob<Result>(
     try {
       return await work(admin, servers);
     } catch (reason) {
+      // It has answered before, so the usual advice on ports and certificates would mislead.
+      if (others.length === 0 && reason instanceof CfsError && reason.text.includes("the connection was lost")) {
+        const details = { next: "check that it runs, and repeat the command" };
+        throw new CfsError(reason.code, `server ${admin.address} does not answer any more`, { cause: reason, details });
+      }
       if (others.length > 0 && isPassing(reason) && (await admin.nodeList().then(() => false, isPassing))) {
         ui.note(`${admin.address} does not answer any more; another server goes on with this`);
         lostMs = ui.nowMs();

@@ -3,7 +3,7 @@
  * only, unless `--repair`.
  */
 import type { FsckProgress } from "@cfs/api";
-import { counted, formatCount, formatItemProgress, shownText } from "@cfs/core";
+import { CfsError, counted, formatCount, formatItemProgress, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { runJob } from "../admin/run-job.ts";
@@ -49,9 +49,11 @@ export async function runFsck({ server, repair, resume }: FsckFlags, ui: Ui): Pr
       else ui.print(`${counted(problemsFound, "problem")}, ${formatCount(problemsRepaired)} repaired`);
     });
     return problemsFound === problemsRepaired;
-  }).finally(() => {
-    if (last?.isInBackground === true)
+  }).catch((reason: unknown) => {
+    const isStopped = reason instanceof CfsError && reason.text.includes("has stopped the check");
+    if (last?.isInBackground === true && !isStopped)
       ui.note("the servers go on with the check; cfs fsck --resume takes its result, and cfs fsck --stop ends it");
+    throw reason;
   });
 }
 
