@@ -52,6 +52,14 @@ test("an upgrade keeps two parity fragments, and a choice re-encodes stored data
   expect(t.engine.segments.planner.mustReencode({ k: 1, m: 2 })).toBe(false);
 }, 90_000);
 
+test("the status offers no lower safety while a drive is lost", async () => {
+  await using t = await start([1, 1, 1, 1, 1, 1, 100], 0);
+  const codes = () => storageReasons(t.engine).map(({ code }) => code);
+  expect(codes()).toContain("safety-or-space");
+  t.engine.segments.removeDrive(6);
+  expect(codes()).not.toContain("safety-or-space");
+});
+
 test("the status says why writers wait, until they have stopped", async () => {
   await using t = await start([1, 1, 1], 3);
   const codes = () => storageReasons(t.engine).map(({ code }) => code);

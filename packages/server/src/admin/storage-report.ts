@@ -139,6 +139,8 @@ export function storageReasons(engine: StoragePorts): Reason[] {
     const text = `${formatBytes(blockedBytes)} of file data cannot move to their code and class`;
     found.push(reason("move-blocked", text, { advice: "the drives that they need are full or missing" }));
   }
-  const conflict = safetyReason(choicesOf(engine), shownBy(engine));
+  // The last size of a drive that was unmounted can be that of the file system below it.
+  const isAnyLost = [...engine.segments.planner.drives.values()].some(({ presence }) => presence === "lost");
+  const conflict = isAnyLost ? null : safetyReason(choicesOf(engine), shownBy(engine));
   return [...(conflict === null ? [] : [conflict]), ...found, ...autoReasons(engine)];
 }
