@@ -44,6 +44,14 @@ test("a rebuild takes as long as its narrowest limit says", () => {
   expect(dataOf(10, [hdd(2)], { redundancy: { k: 8, m: 2 } }).hostRebuild.outcome).toBe("re-encoded");
 });
 
+test("a disk is rebuilt on SSDs only if they can hold it", () => {
+  const outcomeOf = (...drives: DriveGroup[]) => plan(1, drives).classes.at(-1).data.driveRebuild.outcome;
+  const small = { ...ssd(3), sizeBytes: 0.5e12 };
+  expect(outcomeOf(small, hdd(6))).toBe("waits");
+  expect(outcomeOf(small, hdd(7))).toBe("rebuilt");
+  expect(outcomeOf(ssd(6), hdd(6))).toBe("rebuilt");
+});
+
 test("any hardware gets finite figures, or a refusal with the numbers", () => {
   const upTo = (max: number) => fc.integer({ min: 1, max });
   const group = fc.record({

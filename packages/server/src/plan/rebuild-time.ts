@@ -67,9 +67,13 @@ export function rebuildOf(loss: "drive" | "host", { planner, drives, target, byt
     const work = { pacedBytes: dataBytes, readBytes: dataBytes, writtenBytes, readers, writers: readers };
     return { outcome: "re-encoded", ...timeOf(work, assumptions) };
   }
-  if (after.moves(segment).some(({ to }) => to === null)) return { outcome: "waits", durationMs: null, limit: null };
   const lostBytes = loss === "host" ? sizeOf(drives.filter(isLost)) : drives.reduce((most, one) => Math.max(most, one.bytes), 0);
   const writtenBytes = (dataBytes * rawCostOf(target) * lostBytes) / sizeOf(drives);
+  // The planner also takes drives of another class, but a few small SSDs cannot hold a disk.
+  const others = after.writable.filter(({ driveClass }) => driveClass !== victim.driveClass);
+  const fitsOthers = others.reduce((sum, { weight = 0 }) => sum + weight, 0) >= writtenBytes;
+  const hasPlace = (to: number | null): boolean => to !== null && (fitsOthers || readers.some(({ index }) => index === to));
+  if (!after.moves(segment).every(({ to }) => hasPlace(to))) return { outcome: "waits", durationMs: null, limit: null };
   // If each domain has its share of each segment, only that of the lost drive can take its place.
   const near = readers.filter((one) => domainOf(one) === domainOf(victim));
   const isBound = near.length > 0 && (target.k + target.m) % new Set(drives.map(domainOf)).size === 0;
