@@ -37,7 +37,15 @@ export async function openNodeService(parts: NodeServiceParts, options: ServiceO
   const locks = auditedLocks(parts, () => engine);
   atStop("the audit of locks", () => locks.close());
   const engine: NodeEngine = await openEngine(
-    { ...parts, ...listenersOf(parts), drives: open, rebuildAt, verifyAt: verifyBy(nodeCalls), onLock: (...lock) => locks.note(...lock) },
+    {
+      ...parts,
+      ...listenersOf(parts),
+      drives: open,
+      stateCopyBytes: () => upkeep.ownReport.stateCopyBytes(),
+      rebuildAt,
+      verifyAt: verifyBy(nodeCalls),
+      onLock: (...lock) => locks.note(...lock),
+    },
     { ...options, clusterId, isEncrypted: parts.keys.isOn, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());

@@ -34,6 +34,7 @@ export interface OwnReportParts {
 
 const measureEveryMs = 5_000;
 const measureWaitMs = 800;
+const copyAgeMsMax = 600_000;
 
 export class OwnReport {
   readonly #parts: OwnReportParts;
@@ -41,6 +42,7 @@ export class OwnReport {
   readonly #host: HostMeter;
   #measured: MeasuredSpace = { journalBytes: 0, stateBytes: 0 };
   #measuredMs = Number.NEGATIVE_INFINITY;
+  #copy = { bytes: 0, dueMs: Number.NEGATIVE_INFINITY };
   #measuring: Promise<void> | null = null;
 
   constructor(parts: OwnReportParts) {
@@ -70,6 +72,20 @@ export class OwnReport {
       memory: this.#parts.memoryUse(),
       ...this.#measured,
     };
+  }
+
+  /** The size of one copy of the state, as it was some minutes ago. Never waits for a drive. */
+  stateCopyBytes(): number {
+    const { store, clock } = this.#parts;
+    const [directory] = store.directories;
+    if (directory !== undefined && clock.monotonicMs() >= this.#copy.dueMs) {
+      this.#copy.dueMs = Number.POSITIVE_INFINITY;
+      const note = (bytes: number): void => {
+        this.#copy = { bytes: bytes || this.#copy.bytes, dueMs: clock.monotonicMs() + copyAgeMsMax };
+      };
+      directoryBytes(directory).then(note, () => note(0));
+    }
+    return this.#copy.bytes;
   }
 
   async answer(request: ReportRequest): Promise<ReportReply> {

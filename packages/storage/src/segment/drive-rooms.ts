@@ -16,7 +16,7 @@ export interface Room {
 }
 
 export type Rooms = ReadonlyMap<number, Room>;
-export type DriveFullness = Required<Pick<ClassedDrive, "isTight" | "isFull" | "isSpent" | "isKeptForUsers">>;
+export type DriveFullness = Required<Pick<ClassedDrive, "isTight" | "isFull" | "isSpent" | "isKeptForUsers" | "isKeptForState">>;
 
 /** File data in the usual layout. */
 export interface ClusterRoom {
@@ -34,11 +34,13 @@ const spentShare = 0.4;
 const seekBytes = 1 << 20;
 const fragmentsPerReserve = 4;
 const usersShareMax = 0.05;
+/** Free space for one compaction of the whole state, and as much for its growth. */
+const forState = { times: 2, shareMax: 0.5 } as const;
 /** Of the reserve. A small drive stays at its limit for years, and each change starts a census. */
 const hysteresisShare = 1 / 8;
 /** A rebalance begins by itself when less than `below` is free, and it promises so much more. */
 const stranded = { below: 0.3, factor: 1.1, share: 0.01 } as const;
-const empty: DriveFullness = { isTight: false, isFull: false, isSpent: false, isKeptForUsers: false };
+const empty: DriveFullness = { isTight: false, isFull: false, isSpent: false, isKeptForUsers: false, isKeptForState: false };
 
 export class DriveRooms {
   /** Another object after each measurement. A drive that does not answer keeps its last figures. */
@@ -50,6 +52,8 @@ export class DriveRooms {
   fragmentBytesMax: number = seekBytes;
   /** Data lacks fragments. Their drive may have left the table. */
   isRebuilding = false;
+  /** The size of a copy of the state, for each drive that keeps space for one. */
+  stateBytes: ReadonlyMap<number, number> = new Map();
   /** By drive, since the measurement. */
   readonly #spentBytes = new Map<number, number>();
   readonly #movedBytes = new Map<number, number>();
@@ -89,7 +93,9 @@ export class DriveRooms {
     if (room === undefined) return false;
     this.#spentBytes.set(drive, (this.#spentBytes.get(drive) ?? 0) + bytes);
     const [was, now] = [this.fullnessOf(drive), this.#judge(drive, room)];
-    return was.isTight !== now.isTight || was.isFull !== now.isFull || was.isSpent !== now.isSpent;
+    return (
+      was.isTight !== now.isTight || was.isFull !== now.isFull || was.isSpent !== now.isSpent || was.isKeptForState !== now.isKeptForState
+    );
   }
 
   /** False if the fragment has to wait for the next measurement. */
@@ -106,8 +112,11 @@ export class DriveRooms {
     const was = this.fullnessOf(drive);
     const leftBytes = freeBytes - (this.#spentBytes.get(drive) ?? 0);
     const marginBytes = this.#availableShare > tightShare ? reserveBytes * hysteresisShare : 0;
+    const keptBytes = Math.min(forState.times * (this.stateBytes.get(drive) ?? 0), forState.shareMax * sizeBytes);
+    const isKeptForState = keptBytes > 0 && leftBytes <= keptBytes + (was.isKeptForState ? reserveBytes * hysteresisShare : 0);
     const now = {
-      isTight: leftBytes <= (sizeBytes + reserveBytes) * tightShare + (was.isTight ? marginBytes : 0),
+      isKeptForState,
+      isTight: isKeptForState || leftBytes <= (sizeBytes + reserveBytes) * tightShare + (was.isTight ? marginBytes : 0),
       isFull: leftBytes <= (was.isFull ? marginBytes : 0),
       isSpent: leftBytes <= -reserveBytes * spentShare,
       isKeptForUsers: Math.max(this.#availableShare, freeBytes / sizeBytes) < this.#usersShare,

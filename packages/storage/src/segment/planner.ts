@@ -2,7 +2,8 @@
  * Decides where fragments belong, for the drives as they are at one moment. Pure.
  *
  * Invariants: a fragment that can be read never moves to a place where its segment is less safe.
- * Each move lowers the cost of the segment's places (placement.ts), so the moves come to an end.
+ * Each move lowers the cost of the segment's places (placement.ts), or brings a fragment back to
+ * its class at no higher cost, so the moves come to an end.
  */
 import type { Rooms } from "./drive-rooms.ts";
 import type { DrivePresence } from "./fragment-drive.ts";
@@ -76,6 +77,8 @@ export class Planner {
   /** Of the writable drives. */
   readonly #domains: readonly (string | number)[];
   readonly #verdicts: Map<string, Verdict> = new Map();
+  /** By code and class: the drives to which fragments go back. */
+  readonly #homes: Map<string, readonly PlacedDrive[]> = new Map();
   readonly #measurements: { readonly measured: Rooms };
   /** Of new segments, and of the full layout. */
   readonly #newSpread: Spread | null;
@@ -188,11 +191,43 @@ export class Planner {
 
   /** The drive on which a fragment belongs, which may be the one that has it; null for none. */
   target(segment: PlannedSegment, fragment: number): number | null {
+    return this.#wayHome(segment, fragment) ?? this.#bestPlace(segment, fragment);
+  }
+
+  /** A drive in the class of most fragments, for one that a rebuild has put on another class. */
+  #wayHome(segment: PlannedSegment, fragment: number): number | null {
+    if (this.targets.classes.length < 2 || this.isAnyAway) return null;
+    const drives = segment.places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []);
+    const [own, name] = [drives[fragment], mainClass(drives)];
+    if (own?.isAuto !== true || name === undefined || name === own.driveClass || !this.targets.areClassesApart) return null;
+    // A lost fragment may need the same drive.
+    if (this.mustReencode(segment) || segment.places.some((_, at) => this.#mustGo(segment, at))) return null;
+    const [others, m, spread] = [drives.toSpliced(fragment, 1), shareOf(segment), this.#spreadFor(segment)];
+    const home = chooseSpare(this.#homesOf(segment, name), others, segment.id, m, this.#freeBytesOf);
+    if (home === null || excessOf(home, others, spread) > excessOf(own, others, spread)) return null;
+    return costOf(home, others, m) <= costOf({ ...own, isAvoided: false }, others, m) ? home.index : null;
+  }
+
+  /** None unless the class could store the whole segment now. */
+  #homesOf({ k, m, hasOwnCode }: PlannedSegment, driveClass: string): readonly PlacedDrive[] {
+    const key = `${k} ${m} ${hasOwnCode} ${driveClass}`;
+    let homes = this.#homes.get(key);
+    if (homes === undefined) {
+      const drives = this.targets.drivesOfClass({ k, m, driveClass, ...(hasOwnCode && { hasOwnCode }) }) ?? [];
+      homes = drives.filter(({ isFull, isKeptForUsers }) => !isFull && !isKeptForUsers);
+      this.#homes.set(key, homes);
+    }
+    return homes;
+  }
+
+  #bestPlace(segment: PlannedSegment, fragment: number): number | null {
     const [{ id, places }, m] = [segment, shareOf(segment)];
     const others = places.filter((_, at) => at !== fragment).map(({ drive }) => drive);
     const staying = others.flatMap((index) => this.#byIndex.get(index) ?? []).filter((one) => one.presence !== "lost" && !one.isLeaving);
     const own = this.#byIndex.get(places[fragment]?.drive ?? -1);
-    const free = this.writable.filter((one) => !others.includes(one.index) && (one === own || !(one.isFull || one.isKeptForUsers)));
+    const hasSpace = (one: PlannedDrive): boolean =>
+      !one.isFull && !one.isKeptForUsers && (!one.isKeptForState || one.driveClass === this.classOf(segment));
+    const free = this.writable.filter((one) => !others.includes(one.index) && (one === own || hasSpace(one)));
     const best = this.#bestOf(free, staying, id, m);
     if (best === null) return null;
     if (own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
@@ -294,7 +329,7 @@ export class Planner {
   #move(segment: PlannedSegment, fragment: number): number | null | "stays" {
     if (this.#mustGo(segment, fragment)) return this.target(segment, fragment);
     const own = this.#byIndex.get(segment.places[fragment]?.drive ?? -1);
-    if (own !== undefined && this.#isCheapest(own, segment)) return "stays";
+    if (own !== undefined && this.#isCheapest(own, segment)) return this.#wayHome(segment, fragment) ?? "stays";
     const to = own?.presence === "here" ? this.target(segment, fragment) : null;
     return to === null || to === own?.index ? "stays" : to;
   }
@@ -418,6 +453,11 @@ export class Planner {
 function commonClass(drives: readonly PlannedDrive[]): string | undefined {
   const name = drives[0]?.driveClass;
   return drives.every(({ driveClass }) => driveClass === name) ? name : undefined;
+}
+
+/** The class of more than half of the drives. */
+function mainClass(drives: readonly PlannedDrive[]): string | undefined {
+  return drives.find((one) => 2 * drives.filter(({ driveClass }) => driveClass === one.driveClass).length > drives.length)?.driveClass;
 }
 
 /** The most drives in one node, and the most in one domain, together. */

@@ -34,6 +34,10 @@ export interface ClassedDrive extends PlacedDrive {
   readonly isSpent?: boolean;
   /** It has the last free space of the file system, so no rebuild takes that. */
   readonly isKeptForUsers?: boolean;
+  /** The state needs the rest, so no fragment of another class moves there. It is tight too. */
+  readonly isKeptForState?: boolean;
+  /** That of the cluster. One that is older than `auto` mixes the classes on purpose. */
+  readonly isAuto?: boolean | undefined;
 }
 
 /** The drives that are meant to stay, and those of them that work now. */

@@ -28,6 +28,8 @@ export interface DriveTableParts {
   readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
   /** For how long another node has been down. */
   readonly downMs: (node: number) => number;
+  /** The size of one copy of this node's state. Default: 0. */
+  readonly stateCopyBytes?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -191,6 +193,7 @@ export class DriveTable {
         driveClass,
         safetyLimit: spreading?.safetyLimit ?? undefined,
         isLimitChosen: spreading?.isChosen || undefined,
+        isAuto: this.#parts.replicas.map?.isAuto,
         ...this.segments.rooms.fullnessOf(index),
         isFull: this.isFull(index),
         isAvoided: this.isFull(index) || this.suspects.has(id) || nodes[node - 1]?.maintenanceUntilSec !== undefined,
@@ -218,6 +221,10 @@ export class DriveTable {
       ({ drive, totalBytes, freeBytes, reserveBytes }) =>
         [drive, { sizeBytes: totalBytes - reserveBytes, freeBytes: freeBytes - reserveBytes, reserveBytes }] as const,
     );
+    const [fastest, slower] = this.segments.planner.targets.classes;
+    const keepers = table.filter(({ driveClass }) => slower !== undefined && driveClass === fastest);
+    // The shards are spread evenly, so the own state stands for those of other nodes.
+    this.segments.rooms.stateBytes = new Map(keepers.map(({ index }) => [index, this.#parts.stateCopyBytes?.() ?? 0]));
     this.segments.rooms.note(new Map(sizes), { ...report, isAnyLost: rooms.length < table.length });
     this.plan();
     return rooms;

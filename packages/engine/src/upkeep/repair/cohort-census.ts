@@ -60,7 +60,11 @@ function isRepaired(planner: Planner, cohort: Cohort, drive: number): boolean {
 export function mayLeave(planner: Planner, cohort: Cohort, drive: number): boolean {
   if ((cohort.drives.get(drive) ?? 0) <= 0 || !isRepaired(planner, cohort, drive)) return false;
   return planner.writable.some(
-    ({ index, isFull, isKeptForUsers }) => !isFull && !isKeptForUsers && (cohort.drives.get(index) ?? 0) < cohort.count,
+    ({ index, driveClass, isFull, isKeptForUsers, isKeptForState }) =>
+      !isFull &&
+      !isKeptForUsers &&
+      (!isKeptForState || cohort.driveClass === "" || cohort.driveClass === driveClass) &&
+      (cohort.drives.get(index) ?? 0) < cohort.count,
   );
 }
 
