@@ -77,12 +77,13 @@ export async function failOver(bed: SizeBed): Promise<Figure[]> {
 /** The median, among small files that no cache of cfs has. */
 export async function randomRead(bed: SizeBed): Promise<Figure[]> {
   const { layout, mountpoint } = bed;
+  const albums = layout.albumsOf("kept");
   const times: number[] = [];
   await bed.mount();
   for (let count = 0; count < readCount; count++) {
-    const number = (count * 2_654_435_761) % (layout.shape.albumCount * files.medium);
+    const number = (count * 2_654_435_761) % (albums.length * files.medium);
     const beganMs = performance.now();
-    await readFile(join(mountpoint, layout.pathOf(Math.floor(number / files.medium), number % files.medium)));
+    await readFile(join(mountpoint, layout.pathOf(albums[Math.floor(number / files.medium)] ?? 0, number % files.medium)));
     times.push(performance.now() - beganMs);
   }
   return [
