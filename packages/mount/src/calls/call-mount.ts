@@ -123,8 +123,10 @@ async function connectTo(path: string, mount: Mount): Promise<Socket | null> {
     await once(socket, "connect");
   } catch (cause) {
     const { isNobodyThere } = await import("@cfs/rpc");
-    if (isNobodyThere(cause)) return null;
-    if ((cause as NodeJS.ErrnoException).code !== "EACCES") throw CfsError.from(cause);
+    const { code } = cause as NodeJS.ErrnoException;
+    // A worker that dies resets the connections that it has not accepted yet.
+    if (isNobodyThere(cause) || code === "ECONNRESET") return null;
+    if (code !== "EACCES") throw CfsError.from(cause);
     throw new CfsError("ACCESS_DENIED", `the mount at ${mount.mountpoint} takes commands only from user ${ownerOf(mount)}`, {
       cause,
       details: { next: "run the command as that user, or let root mount with --allow-other" },
