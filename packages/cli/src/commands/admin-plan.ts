@@ -54,7 +54,7 @@ function printAssumptions({ assumptions, needs: { measured } }: ClusterPlan, ui:
   ui.print(`  each host: ${rateText} (--rebuild-rate), ${Number((networkBytesPerSecond / 125e6).toFixed(2))} Gbit/s (--network)`);
   ui.print(`  each hdd gives a rebuild ${formatThroughput(hddBytesPerSecond)}, and any other drive ${formatThroughput(ssdBytesPerSecond)}`);
   ui.print(
-    `  one server on each host, with costs as measured on ${formatBytes(measured.dataBytes)} in ${counted(measured.fileCount, "file")}`,
+    `  one server on each host, with costs as measured on up to ${formatBytes(measured.dataBytes)} in ${counted(measured.fileCount, "file")}`,
   );
   ui.print("  files of up to 4 KiB add their data to the metadata");
 }

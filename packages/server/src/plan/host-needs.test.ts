@@ -31,7 +31,7 @@ test("the manual has the figures of the plan, and the costs behind them", () => 
     row("rebuild of a disk, processor time", ({ driveRebuildMs }) => formatDuration(driveRebuildMs / 1000)),
     row("fsck, processor time", ({ fsckMs }) => formatDuration(fsckMs / 1000)),
     row("scrub", ({ scrubMs }) => formatDuration(scrubMs / 1000)),
-    `| largest size of these runs | ${costs.dataBytes / 1e9} GB in ${formatCount(costs.fileCount)} files |`,
+    `| largest size of these runs | ${costs.dataBytes / 1e12} TB in ${formatCount(costs.fileCount)} files |`,
     `| a file | ${costs.recordsPerFile} records, ${costs.stateBytesPerFile} bytes before compression |`,
     `| a segment | ${costs.recordsPerSegment} records, ${costs.stateBytesPerSegment} bytes before compression |`,
     `| fsck | ${costs.fsckUsPerRecord} µs for each record |`,

@@ -8,8 +8,8 @@ import type { Assumptions, BoughtDrive } from "./rebuild-time.ts";
 /** By test/bench/size. A segment has 2 MiB in 4+2; wider ones cost less for each byte. */
 export const measuredCosts = {
   /** The largest size at which they were measured. */
-  fileCount: 80_000,
-  dataBytes: 200e9,
+  fileCount: 20_000_000,
+  dataBytes: 50e12,
   segmentDataBytes: 2_097_152,
   fragmentBytes: 528_384,
   recordsPerFile: 3.5,
@@ -17,9 +17,9 @@ export const measuredCosts = {
   /** Before compression, and without the data of files of up to 4 KiB. */
   stateBytesPerFile: 170,
   stateBytesPerSegment: 345,
-  /** Processor time. */
-  fsckUsPerRecord: 61,
-  rebuildUsPerFragment: 4_900,
+  /** Processor time. A whole fsck was measured only on 50 GB. */
+  fsckUsPerRecord: 42,
+  rebuildUsPerFragment: 4_400,
 } as const;
 
 export interface HostNeeds {
