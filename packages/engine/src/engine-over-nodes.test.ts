@@ -2,6 +2,7 @@
  * A real engine whose segments lie on the drives of three nodes: any of them can be lost, and what
  * a lost one had is stored on the others.
  */
+import { CfsError } from "@cfs/core";
 import { leftPlaceRange } from "@cfs/namespace";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { MemoryTransport } from "@cfs/rpc";
@@ -16,6 +17,10 @@ async function isFreed({ engine, io }: EngineBed, place: FragmentPlace): Promise
   try {
     await engine.segments.drive(place.drive)?.read(place, 0, target);
     return target.every((byte) => byte === 0);
+  } catch (reason) {
+    // A closed container goes with its last fragment.
+    if (CfsError.from(reason).code === "NOT_FOUND") return true;
+    throw reason;
   } finally {
     io.pool.give(target);
   }

@@ -47,10 +47,19 @@ test("the server ends what a client had begun that is gone", async () => {
   const { state } = bed.engine.shards.first;
   const ino = await largeFile(bed);
   const client = await bed.connect();
+  const { first } = bed.engine.shards;
+  const [run, gate] = [first.run.bind(first), Promise.withResolvers<void>()];
+  // Drives in memory would let all steps end before the test can look.
+  vi.spyOn(first, "run").mockImplementation(async (command) => {
+    if (state.truncation(ino) === 700) await gate.promise;
+    return run(command);
+  });
   client.submit(1, truncateTo(ino, 700), [], null);
   // Its first step is done; nobody waits for the rest.
   await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toHaveLength(1), soon);
   bed.cut();
+  await new Promise(setImmediate);
+  gate.resolve();
   await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toEqual([]), soon);
   expect(state.inode(ino)?.sizeBytes).toBe(700);
   expect(await bed.check()).toEqual([]);
