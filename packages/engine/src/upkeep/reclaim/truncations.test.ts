@@ -6,6 +6,7 @@ import { silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { listTruncations, regionBytes, stepsOf } from "@cfs/namespace";
 import type { SetAttributes } from "@cfs/namespace";
+import { Shard } from "@cfs/replication";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { endTruncations } from "./truncations.ts";
@@ -47,12 +48,11 @@ test("the server ends what a client had begun that is gone", async () => {
   const { state } = bed.engine.shards.first;
   const ino = await largeFile(bed);
   const client = await bed.connect();
-  const { first } = bed.engine.shards;
-  const [run, gate] = [first.run.bind(first), Promise.withResolvers<void>()];
+  const [run, gate] = [Reflect.get(Shard.prototype, "run"), Promise.withResolvers<void>()];
   // Drives in memory would let all steps end before the test can look.
-  vi.spyOn(first, "run").mockImplementation(async (command) => {
+  using _spy = vi.spyOn(Shard.prototype, "run").mockImplementation(async function (this: Shard, ...args) {
     if (state.truncation(ino) === 700) await gate.promise;
-    return run(command);
+    return run.apply(this, args);
   });
   client.submit(1, truncateTo(ino, 700), [], null);
   // Its first step is done; nobody waits for the rest.
