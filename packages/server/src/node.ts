@@ -5,18 +5,17 @@
 import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
-import { callsOfNode, directProbe, enterBy, JournalMarks, lostMajority, Members, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
-import type { MembersParts, NodeCard, NodeService, Seeds, ServingCallsParts } from "@cfs/cluster";
-import { CfsError, ownVersion, stopStep } from "@cfs/core";
-import type { DrivePresence } from "@cfs/drives";
-import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
-import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
+import { callsOfNode, directProbe, enterBy, lostMajority, Members, Neighbours, Serving } from "@cfs/cluster";
+import type { MembersParts, NodeCard, NodeService, PeerLinks, Seeds, ServingCallsParts } from "@cfs/cluster";
+import { CfsError, stopStep } from "@cfs/core";
+import type { DrivePresence, OwnDrives } from "@cfs/drives";
+import { BlockService, payloadPool } from "@cfs/drives";
+import { firstGroup } from "@cfs/engine";
 import type { NodeLog, Replicas, Shards } from "@cfs/engine";
-import { rulesVersionMax, rulesVersionMin } from "@cfs/namespace";
-import { NativeAppends } from "@cfs/native";
-import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
+import { rulesVersionMin } from "@cfs/namespace";
+import { addressOf, limits, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
-import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
+import { decodeSettings } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
 import type { Health } from "./admin/health.ts";
 import { nodesOf, ownCalls } from "./admin/own-calls.ts";
@@ -27,6 +26,8 @@ import { RestoreHost } from "./files/restore-host.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
 import type { MemberView } from "./member-check.ts";
+import { openNodeBase } from "./node-base.ts";
+import type { NodeBase, NodeHooks } from "./node-base.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openNodeService } from "./node-service.ts";
 import type { Service, ServiceParts } from "./service.ts";
@@ -36,22 +37,10 @@ import { auditedCalls } from "./trust/audited-calls.ts";
 import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
-import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-const logCacheBytes = 8 << 20;
-const linkCloseTimeoutMs = 500;
 /** A node that hangs must not hold up a fail-over. */
 const connectTimeoutMs = 1_000;
-
-interface BuiltParts {
-  readonly log: NodeLog;
-  readonly own: OwnDrives;
-  readonly upkeep: Upkeep;
-  readonly transport: Transport;
-  readonly links: PeerLinks;
-  readonly replicas: Replicas;
-}
 
 export class Node {
   readonly #parts: NodeParts;
@@ -81,7 +70,7 @@ export class Node {
   private constructor(
     parts: NodeParts,
     options: NodeOptions,
-    { log, own, upkeep, transport, links, replicas }: BuiltParts,
+    { log, own, upkeep, transport, links, replicas }: NodeBase,
     onFailed: (reason: CfsError) => void,
   ) {
     const { clock, logger } = parts;
@@ -142,7 +131,7 @@ export class Node {
     });
   }
 
-  #openMetrics(parts: NodeParts, upkeep: BuiltParts["upkeep"]): NodeMetrics {
+  #openMetrics(parts: NodeParts, upkeep: Upkeep): NodeMetrics {
     return new NodeMetrics({
       ...parts,
       identity: parts.drives,
@@ -163,71 +152,22 @@ export class Node {
 
   /** `onFailed`: the node cannot go on. */
   static async open(parts: NodeParts, options: NodeOptions, onFailed: (reason: CfsError) => void): Promise<Node> {
-    const { io, store, drives, clock, machineClock, driveClock, random, logger } = parts;
-    const { clusterId, nodeId, node: self, list } = drives;
-    mustBeRestored(store);
-    parts.time.open(store);
     await using stack = new AsyncDisposableStack();
-    const failures = new Map<string, CfsError>();
-    let onDriveFailed = (driveId: string, reason: CfsError): void => void failures.set(driveId, reason);
-    let ownAddress = (): string => "";
-    let relayed = (): Relay["reports"] => [];
-    const log = await openNodeLog(
-      { io, drives: list, driveClock, random, logger },
-      {
-        clusterId,
-        nodeId,
-        fileBytes: logFileBytes(await measureDrives(list)),
-        cacheBytes: logCacheBytes,
-        standbyBytesMax: options.writesAllCopies === true ? 0 : parts.budget.standbyBytes,
-        driveName: (driveId) => drives.nameOf(driveId),
-        isDegraded: options.degraded,
-        plan: drives.plan,
-      },
-      (driveId, reason) => onDriveFailed(driveId, reason),
-    );
-    stack.defer(() => log.log.close());
-    if (self !== 1 && log.log.groups.size === 0 && options.shardCount === null)
-      throw new CfsError("INVALID", `node ${self} has not joined its cluster to the end`, {
-        details: { next: "join again with the same drives: cfs server join --seed HOST:PORT --data DIR" },
-      });
-    const marks = await JournalMarks.open({ ...parts, log: log.log, onFailed }, { ...options, nodeId });
-    const ownParts = { io, log, drives: list, measure: () => measureDrives(list), spareFiles: options.spareFiles, clock, logger };
-    const own = await OwnDrives.open(ownParts, clusterId, (driveId, reason) => onDriveFailed(driveId, reason));
-    stack.defer(() => own.close());
-    const pool = payloadPool(io.pool);
-    const transport = new NetworkTransport(
-      { clock, pool, choice: parts.choice, security: () => parts.trust()?.security ?? null },
-      { closeTimeoutMs: linkCloseTimeoutMs },
-    );
-    const appends = io.kind === "io_uring" ? new NativeAppends() : undefined;
-    if (options.holdsUpgrade === true) logger.info("this server holds upgrades");
-    const welcome = { release: ownVersion(), holdsUpgrade: options.holdsUpgrade };
-    const links = new PeerLinks({ transport, pool, marks, appends, clock, logger, ...welcome }, () => ({
-      clusterId,
-      number: self,
-      address: ownAddress(),
-      rulesVersion: rulesVersionMax,
-    }));
-    const replicas = await openReplicas(
-      { log, store, machineClock, patience: clock.patience, random, logger, peers: links, recordScale: parts.recordScale },
-      { self, shardCount: options.shardCount },
+    let isBuilt = false;
+    const hooks: NodeHooks = {
+      ownAddress: () => (isBuilt ? node.#address : ""),
+      relayed: () => (isBuilt ? node.#relay.reports : []),
+      addressOf: (other) => node.#addressOf(other),
+      connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
       onFailed,
-    );
-    stack.defer(() => replicas.close());
-    await loadTierEarly(parts, replicas.machine(firstGroup).state);
-    const connectDrives = (other: number, signal: AbortSignal): Promise<Connection> => node.#connect(other, signal, "Drives");
-    const others = { connectDrives, addressOf: (other: number): string | null => node.#addressOf(other), relayed: () => relayed() };
-    const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own }, onFailed);
-    stack.defer(() => upkeep.close());
-    const node: Node = new Node(parts, options, { log, own, upkeep, transport, links, replicas }, onFailed);
-    onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);
-    for (const [driveId, reason] of failures) onDriveFailed(driveId, reason);
-    ownAddress = () => node.#address;
-    relayed = () => node.#relay.reports;
+    };
+    const base = await openNodeBase(parts, options, hooks, stack);
+    const node: Node = new Node(parts, options, base, onFailed);
+    isBuilt = true;
+    base.reportFailures();
     stack.defer(() => node.#insight.close());
     // Who needs nobody else serves before anybody can ask.
-    if (replicas.isOnlyVoter) await node.#serving.begin();
+    if (base.replicas.isOnlyVoter) await node.#serving.begin();
     stack.move();
     return node;
   }
