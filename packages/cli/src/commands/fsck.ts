@@ -33,7 +33,7 @@ export async function runFsck({ server, repair, resume }: FsckFlags, ui: Ui): Pr
       if (last?.begunMs === undefined && step.begunMs !== undefined)
         ui.note(`this is the check that began at ${new Date(step.begunMs).toISOString()}; it can miss later damage`);
       last = step;
-      bars.update({ phase: step.phase, doneCount: step.itemsChecked, totalCount: step.itemsTotal || null });
+      bars.update({ phase: step.phase, doneCount: step.itemsChecked, totalCount: step.itemsTotal || null, perSecond: step.itemsPerSecond });
       if (step.findings.length > 0) bars.clear();
       // After a fail-over, the check finds the same problems again.
       for (const finding of step.findings.filter((one) => !findings.has(one))) {

@@ -64,3 +64,13 @@ test("each phase has its own bar, of items or of bytes", () => {
   bars.update({ phase: "reading", doneBytes: 1024 ** 3, totalBytes: 0 });
   expect(ui.errText()).toMatch(/copying .* 1 of 4[^]*reading +1.00 GiB/);
 });
+
+test("work that measures its own rate shows no time before it has one", () => {
+  const ui = memoryUi({ isTerminal: true });
+  using bars = new PhaseBars(ui.ui);
+  for (const [doneCount, perSecond] of [0, 0, 10].entries()) {
+    bars.update({ phase: "check", doneCount, totalCount: 122, perSecond });
+    ui.advance(1_000);
+  }
+  expect(ui.errText().match(/\S+ \S+ left/g)).toEqual(["12 s left"]);
+});

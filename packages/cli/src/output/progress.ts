@@ -72,14 +72,17 @@ export class Progress {
     this.#drawnMs = ui.stderr.isTerminal ? Number.NEGATIVE_INFINITY : ui.nowMs();
   }
 
-  /** `done` counts from 0 to the total; call it as often as you like. */
-  update(done: number, total: number | null = this.#options.total): void {
+  /**
+   * `done` counts from 0 to the total; call it as often as you like. `perSecond` is for work that
+   * measures its own rate, and is 0 while that is unknown.
+   */
+  update(done: number, total: number | null = this.#options.total, perSecond?: number): void {
     if (this.#isSilent) return;
     const atMs = this.#nowMs();
     if (atMs - this.#drawnMs < (this.#terminal.isTerminal ? redrawMs : lineMs)) return;
     this.#samples = [...this.#samples.filter((sample) => atMs - sample.atMs <= windowMs * 2 && sample.done <= done), { atMs, done }];
     this.#drawnMs = atMs;
-    const line = renderProgress({ ...this.#options, total }, done, rateOf(this.#samples));
+    const line = renderProgress({ ...this.#options, total }, done, perSecond === 0 ? null : (perSecond ?? rateOf(this.#samples)));
     if (!this.#terminal.isTerminal) return this.#terminal.write(`${line}\n`);
     // Cut to the width, because a line that wraps cannot be drawn over.
     this.#terminal.write(`\r${line.slice(0, this.#terminal.columns - 1)}\u001B[K`);
@@ -100,7 +103,7 @@ export class Progress {
 /** How far a phase is. A total of 0 bytes is unknown, as is a count of null. */
 type PhaseStep =
   | { readonly phase: string; readonly doneBytes: number; readonly totalBytes: number }
-  | { readonly phase: string; readonly doneCount: number; readonly totalCount: number | null };
+  | { readonly phase: string; readonly doneCount: number; readonly totalCount: number | null; readonly perSecond?: number | undefined };
 
 /** One bar for each phase. */
 export class PhaseBars {
@@ -120,7 +123,7 @@ export class PhaseBars {
       this.#bar = new Progress(this.#ui, { label: step.phase, unit: isBytes ? "bytes" : "items", total: isBytes ? null : step.totalCount });
     }
     if (isBytes) this.#bar?.update(step.doneBytes, step.totalBytes || null);
-    else this.#bar?.update(step.doneCount, step.totalCount);
+    else this.#bar?.update(step.doneCount, step.totalCount, step.perSecond);
   }
 
   /** Makes room for a line. The next update draws the bar again. */
