@@ -154,11 +154,13 @@ export {
   listRegions,
   listRegionVersions,
   listSegments,
+  listSegmentsToCheck,
   listSessions,
   listTruncations,
   listWaste,
   listZombies,
 } from "./state/state-scans.ts";
+export type { DamagedSegment } from "./state/state-scans.ts";
 export { blankInode } from "./state/new-inode.ts";
 export { listAllRecords } from "./state/all-records.ts";
 export { directoriesOf, nameIn } from "./names/name-search.ts";

@@ -4,9 +4,9 @@
  */
 import { randomBytes, randomFillSync } from "node:crypto";
 import { CfsError, inodeNumber, rootInode, silentLogger, smallBudget, systemClock } from "@cfs/core";
-import type { ClientId, InodeNumber, Logger, Name } from "@cfs/core";
+import type { ClientId, InodeNumber, Logger, Name, SegmentId } from "@cfs/core";
 import { logFileBytes, OwnDrives, Tickets } from "@cfs/drives";
-import { checkShards, MemoryKv, shardOf } from "@cfs/namespace";
+import { checkShards, MemoryKv, segmentKey, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, FragmentPlace, Segment, Write } from "@cfs/namespace";
 import { MemoryTransport } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
@@ -250,6 +250,13 @@ export class EngineBed implements AsyncDisposable {
     const page = await this.io.pool.takeOrWait(4096);
     await this.#node.own.containers.get(driveIdOf(place.drive))?.write(place, page.fill(1));
     this.io.pool.give(page);
+  }
+
+  /** The stored record cannot be decoded any more. A cache may still have it. */
+  damageRecord(id: SegmentId): void {
+    const { machine } = this.engine.shards.at(shardOfSegment(id));
+    machine.store();
+    machine.space.write([{ key: segmentKey(id), value: Uint8Array.of(0xff) }]);
   }
 
   async punch(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<void> {

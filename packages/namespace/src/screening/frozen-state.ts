@@ -50,7 +50,9 @@ export class FrozenState {
     this.kv = {
       get: (key) => (held.size > 0 && held.has(key) ? (held.get(key) as KvWrite).value : store.get(key)),
       scan: (range) =>
-        held.size === 0 ? store.scan(range) : scanMerged({ kv: store, windows, dirtyBetween }, range.begin, range.end, range.limit),
+        held.size === 0
+          ? store.scan(range)
+          : scanMerged({ kv: store, windows, dirtyBetween, isOnce: range.isOnce }, range.begin, range.end, range.limit),
       coldReads: () => store.coldReads?.() ?? null,
       write: (batch) => store.write(batch),
       flush: (options) => store.flush(options),

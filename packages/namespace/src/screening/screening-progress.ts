@@ -39,8 +39,8 @@ export function screeningBeginning(begunMs: number, segmentEnd: number): Screeni
 }
 
 /** Segments come in ascending order. Too many spans are joined where they are closest. */
-export function suspectFragment(progress: ScreeningProgress, id: SegmentId, drive: number): void {
-  if (!progress.drives.includes(drive)) progress.drives.push(drive);
+export function suspectFragment(progress: ScreeningProgress, id: SegmentId, drive: number | null): void {
+  if (drive !== null && !progress.drives.includes(drive)) progress.drives.push(drive);
   const { spans } = progress;
   if (spans.at(-1)?.[1] === id || spans.push([id, id]) < spansMax) return;
   const gaps = spans.map(([first], at) => first - (spans[at - 1]?.[1] ?? -Infinity));

@@ -36,6 +36,8 @@ export interface StoreParts {
 export interface ScanParts extends StoreParts {
   /** Dirty records with keys in [begin, end). */
   readonly dirtyBetween: (begin: KvKey, end: KvKey) => readonly KvWrite[];
+  /** As in `KvRange`. */
+  readonly isOnce?: boolean | undefined;
 }
 
 interface Page {
@@ -44,10 +46,10 @@ interface Page {
   readonly next: KvKey | null;
 }
 
-async function onePage({ kv, windows, dirtyBetween }: ScanParts, begin: KvKey, end: KvKey, limit: number): Promise<Page> {
+async function onePage({ kv, windows, dirtyBetween, isOnce = false }: ScanParts, begin: KvKey, end: KvKey, limit: number): Promise<Page> {
   const window = windows.open();
   try {
-    const page = await kv.scan({ begin, end, limit });
+    const page = await kv.scan({ begin, end, limit, isOnce });
     const last = page.at(-1);
     const boundary = page.length < limit || last === undefined ? end : keyAfter(last.key);
     const newer = new Map<KvKey, Uint8Array | null>();

@@ -4,11 +4,11 @@
  * Every function gives up to `limit` items after a given one, in order, and fewer only at the end. Dirty records are seen.
  * A listing never splits entries of one hash, because they share their cookie: it may give a few more than `limit`.
  */
-import { assert } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import type { WasteEntry } from "../content/waste-lists.ts";
 import { decodeRegion, decodeSegment, logRunCodec, truncationCodec } from "../format/content-format.ts";
-import { decodeDirent, decodeOrphan } from "../format/record-format.ts";
+import { corrupt, decodeDirent, decodeOrphan } from "../format/record-format.ts";
 import { decodeSession } from "../format/system-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import { firstNameCookie, hashAfterCookie, nameHashMax } from "../names/cookie.ts";
@@ -105,6 +105,32 @@ export async function listWaste(state: KvState, after: WasteEntry, listMin: numb
 export async function listSegments(state: KvState, after: SegmentId | 0, limit: number): Promise<Segment[]> {
   const entries = await scanKind(state, "segments", "S", after === 0 ? null : keys.segmentKey(after), limit);
   return entries.map(({ value }) => decodeSegment(value));
+}
+
+/** Stands for a record that cannot be decoded. Nobody knows where its fragments are. */
+export interface DamagedSegment {
+  readonly id: SegmentId;
+  readonly damage: string;
+}
+
+/** For passes that free nothing. It notes each damaged record, and reads past the cache. */
+export async function listSegmentsToCheck(state: KvState, after: SegmentId | 0, limit: number): Promise<(Segment | DamagedSegment)[]> {
+  const { begin, end } = keys.kindRange("S");
+  const from = after === 0 ? begin : keys.keyAfter(keys.segmentKey(after));
+  const entries = await scanMerged({ ...state.scanParts("segments"), isOnce: true }, from, end, limit);
+  return entries.map(({ key, value }) => {
+    const id = keys.segmentOfKey(key);
+    try {
+      const segment = decodeSegment(value);
+      // Callers take the number as their cursor.
+      return segment.id === id ? segment : corrupt(`it has the number ${segment.id}`);
+    } catch (reason) {
+      if (!(reason instanceof CfsError)) throw reason;
+      const damage = `the record of segment ${id} is damaged (${reason.text}), so its fragments cannot be checked`;
+      state.noteDamage(damage);
+      return { id, damage };
+    }
+  });
 }
 
 /** `after`: a file number, -1 from the start. */

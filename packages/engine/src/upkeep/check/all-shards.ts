@@ -4,8 +4,16 @@
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { decodeCommand, encodeCommand, listSegments, rulesWithDerivedKeys, segmentSums, shardOfSegment } from "@cfs/namespace";
-import type { Command, Segment, SegmentSpan, SegmentSums } from "@cfs/namespace";
+import {
+  decodeCommand,
+  encodeCommand,
+  listSegments,
+  listSegmentsToCheck,
+  rulesWithDerivedKeys,
+  segmentSums,
+  shardOfSegment,
+} from "@cfs/namespace";
+import type { Command, DamagedSegment, Segment, SegmentSpan, SegmentSums } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import { mendDerived } from "../derived/mend-derived.ts";
@@ -21,8 +29,12 @@ export interface AllShardsParts {
   readonly repairer: Repairer;
 }
 
+type Page = readonly (Segment | DamagedSegment)[];
+type OnDamaged = (record: DamagedSegment) => void;
+
 interface ShardCalls {
-  segmentPage(shard: number, after: SegmentId | 0): Promise<readonly Segment[]>;
+  /** Release 0.3.0 neither gives nor heeds a `limit`, and knows no damaged records in a page. */
+  segmentPage(shard: number, after: SegmentId | 0, limit?: number): Promise<Page>;
   segmentSumsOf(shard: number): Promise<SegmentSums | null>;
   mendLists(shard: number): Promise<number>;
   segment(id: SegmentId): Segment | null;
@@ -36,6 +48,20 @@ interface ShardCalls {
 
 const segmentsPerPage = 256;
 
+function* soundIn(page: Page, onDamaged: OnDamaged | undefined): Generator<Segment> {
+  for (const record of page) {
+    if (!("damage" in record)) yield record;
+    else if (onDamaged === undefined) throw new CfsError("CORRUPT", record.damage);
+    else onDamaged(record);
+  }
+}
+
+/** A damaged record ends the search. The check then reports it, and queues what it finds itself. */
+function unlessDamaged(reason: unknown): number {
+  if (reason instanceof CfsError && reason.code === "CORRUPT") return 0;
+  throw reason;
+}
+
 export class AllShards {
   readonly #team: Team;
   readonly #hasLists: () => boolean;
@@ -47,13 +73,14 @@ export class AllShards {
     this.#hasLists = () => (shards.map?.rulesVersion ?? 1) >= rulesWithDerivedKeys;
     this.#callsOf = shards.team.offer<ShardCalls>(
       {
-        segmentPage: (shard, after) => listSegments(shards.at(shard).state, after, segmentsPerPage),
+        segmentPage: (shard, after, limit) =>
+          (limit === undefined ? listSegments : listSegmentsToCheck)(shards.at(shard).state, after, limit ?? segmentsPerPage),
         segmentSumsOf: (shard) => segmentSums(shards.at(shard).state),
         mendLists: (shard) => mendDerived(shards.at(shard), () => this.#team.mustLast()),
         segment: (id) => structuredClone(shards.segment(id)),
         usersOf: (ids) => usersOf(parts, ids),
         repair: (id, fragment) => repairer.add(id, fragment),
-        repairMissing: () => repairer.addMissing(),
+        repairMissing: () => repairer.addMissing().catch(unlessDamaged),
         repaired: () => repairer.drain().then(() => repairer.progress.problems),
         commit: (shard, command, refusal) => shards.commit(shard, decodeCommand(command), refusal),
         forgetDamage: () => shards.list.forEach(({ state }) => state.damage.clear()),
@@ -63,12 +90,12 @@ export class AllShards {
   }
 
   /** In ascending order. */
-  async *segments(after: SegmentId | 0 = 0): AsyncGenerator<Segment> {
+  async *segments(after: SegmentId | 0 = 0, onDamaged?: OnDamaged): AsyncGenerator<Segment> {
     for (const shard of this.#team.owners.keys()) {
-      let page: readonly Segment[] = [];
+      let page: Page = [];
       do {
-        page = await this.#callsOf.ofShard(shard).segmentPage(shard, page.at(-1)?.id ?? after);
-        yield* page;
+        page = await this.#callsOf.ofShard(shard).segmentPage(shard, page.at(-1)?.id ?? after, segmentsPerPage);
+        yield* soundIn(page, onDamaged);
       } while (page.length === segmentsPerPage);
     }
   }
@@ -108,12 +135,14 @@ export class AllShards {
   }
 
   /** The same for a span, which lies in one shard. */
-  async *segmentsIn([first, last]: SegmentSpan): AsyncGenerator<Segment> {
-    if (first === last) return yield* [(await this.segment(first)) ?? []].flat();
+  async *segmentsIn([first, last]: SegmentSpan, onDamaged: OnDamaged): AsyncGenerator<Segment> {
     const shard = shardOfSegment(first);
     for (let after = first - 1; after < last;) {
-      const page = await this.#callsOf.ofShard(shard).segmentPage(shard, after as SegmentId);
-      yield* page.filter(({ id }) => id <= last);
+      const page = await this.#callsOf.ofShard(shard).segmentPage(shard, after as SegmentId, Math.min(segmentsPerPage, last - after));
+      yield* soundIn(
+        page.filter(({ id }) => id <= last),
+        onDamaged,
+      );
       after = page[segmentsPerPage - 1]?.id ?? last;
     }
   }

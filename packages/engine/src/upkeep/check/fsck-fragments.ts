@@ -4,7 +4,8 @@
  */
 import type { CfsError, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
-import type { Segment, SegmentSpan } from "@cfs/namespace";
+import { segmentKey } from "@cfs/namespace";
+import type { DamagedSegment, Segment, SegmentSpan } from "@cfs/namespace";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, heldFiles } from "./damaged-files.ts";
 import type { FsckTally } from "./fsck-tally.ts";
@@ -80,16 +81,23 @@ export class FragmentCheck {
   async *#segments(suspected: readonly SegmentSpan[] | null, after: SegmentId | 0): AsyncGenerator<Segment> {
     const { allShards } = this.#parts.engine;
     if (suspected === null) {
-      yield* allShards.segments(after);
+      yield* allShards.segments(after, this.#noteDamaged);
       return;
     }
     const spans = [...suspected, ...Array.from(this.#unrepaired.keys(), (id): SegmentSpan => [id, id])];
     for (const [first, last] of spans.sort(([one], [other]) => one - other)) {
       if (last <= after) continue;
-      yield* allShards.segmentsIn([Math.max(first, after + 1) as SegmentId, last]);
+      yield* allShards.segmentsIn([Math.max(first, after + 1) as SegmentId, last], this.#noteDamaged);
       after = last;
     }
   }
+
+  /** The check of the records can be days old, and may have counted this one or not. */
+  readonly #noteDamaged = ({ id, damage }: DamagedSegment): void => {
+    const tally = this.#tally;
+    if (!tally.damagedKeys.has(Buffer.from(segmentKey(id), "latin1").toString("hex"))) tally.foundCount++;
+    if (tally.takePlace()) tally.findings.push(damage);
+  };
 
   #isUnrepaired({ id }: Segment, fragment: number): boolean {
     return this.#unrepaired.get(id)?.some((problem) => problem.fragment === fragment) === true;

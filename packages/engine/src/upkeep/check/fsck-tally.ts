@@ -12,6 +12,8 @@ export class FsckTally {
   readonly cursor: { -readonly [Name in keyof FsckCursor]: number };
   /** The next report takes them. */
   readonly findings: string[] = [];
+  /** The keys of the damaged records that are counted, in hex. */
+  readonly damagedKeys: Set<string> = new Set();
   counts: () => ItemCounts = () => ({ phase: "namespace", doneCount: 0, totalCount: 0 });
   foundCount = 0;
   repairedCount = 0;

@@ -114,6 +114,7 @@ class FsckRun {
       const added = problems.filter((problem) => known.get(keyOf(problem))?.pop() === undefined);
       const listed = added.filter(() => tally.takePlace());
       tally.findings.push(...(await this.#described(listed, signal)));
+      for (const { what, id } of added) if (what === "record") tally.damagedKeys.add(id);
       tally.foundCount += added.length;
       tally.repairedCount = tally.foundCount - problems.length;
       if (problems.length === 0) return engine.allShards.forgetDamage();

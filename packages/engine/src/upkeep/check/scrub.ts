@@ -17,7 +17,7 @@ import { pause, windowsOf } from "@cfs/core";
 import type { Budget, CfsError, Clock, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
-import type { Segment, Usage } from "@cfs/namespace";
+import type { DamagedSegment, Segment, Usage } from "@cfs/namespace";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { RepairProblem } from "../repair/repairer.ts";
@@ -66,6 +66,7 @@ class ScrubRun {
   /** On the wall clock, in the first epoch. A cursor of an older release lacks it. */
   readonly #beganMs: number | undefined;
   #wasNodeAway = false;
+  #listedRecordCount = 0;
   #cursor: ScrubRequest["cursor"];
   #compared: ComparedShards = { shardsCompared: 0, shardsIncomplete: 0, differingReplicas: [] };
   bytesChecked = 0;
@@ -122,7 +123,7 @@ class ScrubRun {
     );
     const working = new Set<Promise<unknown>>();
     let dueMs = clock.monotonicMs() + cursorMs;
-    for await (const segment of engine.allShards.segments(this.#cursor?.segment as SegmentId | undefined)) {
+    for await (const segment of engine.allShards.segments(this.#cursor?.segment as SegmentId | undefined, this.#noteDamaged)) {
       for (let fragment = 0; fragment < segment.places.length; fragment++) {
         signal.throwIfAborted();
         if (this.#drive !== null && segment.places[fragment]?.drive !== this.#drive) continue;
@@ -156,6 +157,15 @@ class ScrubRun {
       unreachable: this.fragmentsUnreachable,
     });
   }
+
+  /** It counts as one wrong fragment, so that no command of any release calls the scrub clean. */
+  readonly #noteDamaged = ({ damage }: DamagedSegment): void => {
+    this.fragmentsChecked++;
+    this.fragmentsBad++;
+    if (this.#listedRecordCount >= damagedMax) return;
+    this.#listedRecordCount++;
+    this.#findings.push(`${damage}; cfs fsck names its files`);
+  };
 
   #advanceCursor(segment: SegmentId): void {
     const { bytesChecked, fragmentsChecked, fragmentsBad } = this;
@@ -230,7 +240,7 @@ class ScrubRun {
     }
     this.#findings.push(...furtherFiles(unrepaired, files));
     const missingCount = this.#absent.fragments.filter(({ isAway }) => !isAway).length;
-    const more = this.fragmentsBad - this.fragmentsUnreachable - this.#damaged.length - missingCount;
+    const more = this.fragmentsBad - this.fragmentsUnreachable - this.#damaged.length - missingCount - this.#listedRecordCount;
     if (more > 0) this.#findings.push(`${more} more wrong fragments are not listed; run the scrub again`);
   }
 

@@ -181,3 +181,15 @@ test.each(["automatic", "manual"])("the %s scrub repairs the lists of segments",
     : scrubber.step());
   expect(await bed.check()).toEqual([]);
 });
+
+test("it reports a record that cannot be decoded, and reads the segments behind it", async () => {
+  await using bed = await bedWithData(2);
+  const clock = new HurriedClock();
+  const { scrubber } = await epoch(bed, clock);
+  const [{ id }] = await bed.segments();
+  bed.damageRecord(id);
+  clock.advance(periodMs);
+  await scrubber.step();
+  expect([scrubber.figures.isScrubbed, 2 * scrubber.checkedBytes]).toEqual([true, bed.engine.shards.usage().fragmentBytes]);
+  expect([...bed.engine.shards.at(1).state.damage]).toEqual([expect.stringContaining(`segment ${id} is damaged`)]);
+});

@@ -9,7 +9,7 @@
  */
 import { CfsError, isScrubOverdue, scrubDueMs, scrubPeriodMsDefault, scrubRate, windowsOf } from "@cfs/core";
 import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
-import { listSegments } from "@cfs/namespace";
+import { listSegmentsToCheck } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { fragmentBlockBytes } from "@cfs/storage";
@@ -237,13 +237,15 @@ export class Scrubber {
       pass.skipped.splice(0, count);
       return "more";
     }
-    const segments = pass.skipped.length < skippedMax ? await listSegments(shard.state, pass.reached, count) : [];
-    if (segments.length === 0) return pass.skipped.length === 0 ? "done" : "waits";
+    const page = pass.skipped.length < skippedMax ? await listSegmentsToCheck(shard.state, pass.reached, count) : [];
+    if (page.length === 0) return pass.skipped.length === 0 ? "done" : "waits";
+    // The status names the damaged ones.
+    const segments = page.flatMap((record) => ("damage" in record ? [] : record));
     const { skipped = [], ready = [] } = Object.groupBy(segments, (segment) => (mustSkip(segment) ? "skipped" : "ready"));
     if (!(await this.#check(shard, ready))) return "waits";
     await this.#limit.take(skipped.length * fragmentBlockBytes);
     pass.skipped.push(...skipped.map(({ id }) => id));
-    pass.reached = segments.at(-1)?.id as SegmentId;
+    pass.reached = page.at(-1)?.id as SegmentId;
     return "more";
   }
 

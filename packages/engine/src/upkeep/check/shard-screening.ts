@@ -5,7 +5,7 @@
 import { CfsError, inParallel, isDefect, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
 import * as namespace from "@cfs/namespace";
-import type { ChangeScreening, KvReader, Peers, ScreeningProgress, Segment } from "@cfs/namespace";
+import type { ChangeScreening, DamagedSegment, KvReader, Peers, ScreeningProgress, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
@@ -134,13 +134,14 @@ export class ShardScreening {
   /** False after the last one. */
   async #readPage(): Promise<boolean> {
     const [{ segments }, { segmentsPerStep }, { progress, shard }] = [this.#parts, this.#options, this];
-    const page = (await namespace.listSegments(shard.state, progress.segment, segmentsPerStep)).filter(
+    const page = (await namespace.listSegmentsToCheck(shard.state, progress.segment, segmentsPerStep)).filter(
       ({ id }) => id < progress.segmentEnd,
     );
     const source = { segments, allShards: { segment: async (id: SegmentId) => shard.state.segment(id) } };
-    const wrong = new Map<Segment, number[]>(page.map((segment) => [segment, []]));
+    const wrong = new Map<Segment | DamagedSegment, (number | null)[]>(page.map((segment) => [segment, []]));
     const { diskCount, flashCount } = segments.drivesOfNode;
     await inParallel(wrong, Math.max(16, 2 * (diskCount + flashCount)), async ([segment, drives]) => {
+      if ("damage" in segment) return void drives.push(null);
       for (const [fragment, { drive }] of segment.places.entries())
         if (this.#isWanted && (await faultOfHeader(source, segment, fragment)) !== null) drives.push(drive);
     });
