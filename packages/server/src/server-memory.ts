@@ -3,6 +3,7 @@ import { getHeapStatistics } from "node:v8";
 import type { MemoryUse } from "@cfs/api";
 import { budgetOf, formatBytes, smallBudget, usableMemoryBytes } from "@cfs/core";
 import type { Budget, Clock, Logger } from "@cfs/core";
+import { currentWorker } from "@cfs/engine";
 import { letHeapGrow } from "@cfs/native";
 import { StateMemory } from "@cfs/storage";
 import type { MemoryParts } from "./admin/memory-details.ts";
@@ -29,6 +30,10 @@ const stateCopies = 3;
 const cacheBytesPerTable = 256 << 10;
 /** The smallest caches of records serve a state with so many bytes of tables. */
 const tableBytesPerScale = 64 << 20;
+/** They can read a large part of the state, and each record only once. */
+const passWorkers = new Set(["trimmer", "checker", "scrubber", "healer", "repairer", "lister", "references", "savings"]);
+
+const isInPass = (): boolean => passWorkers.has(currentWorker() ?? "");
 
 export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = smallBudget.totalBytes }: MemoryOptions): ServerMemory {
   const budget = budgetOf(Math.min(memoryBytes, usableMemoryBytes()));
@@ -41,7 +46,7 @@ export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = s
   const files = spareFilesOfThisProcess(data.length);
   const spareTables = Math.floor(files / 2 / stateCopies);
   const moreTables = Math.min(Math.floor(budget.stateCacheBytes / cacheBytesPerTable), spareTables);
-  const stateMemory = new StateMemory(clock, { ...budget, spareTables, openTablesMax: openTablesMin + moreTables });
+  const stateMemory = new StateMemory(clock, { ...budget, isInPass, spareTables, openTablesMax: openTablesMin + moreTables });
   const scaleMax = budget.recordBytes / smallBudget.recordBytes;
   const recordScale = (): number => Math.max(1, Math.min(stateMemory.tableBytes / tableBytesPerScale, scaleMax));
   return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), spareFiles: files - stateCopies * spareTables };

@@ -173,7 +173,10 @@ export class RocksEngine {
   snapshot(): EngineSnapshot {
     const snapshot = this.#db.snapshot();
     return {
-      get: (key) => snapshot.get(key),
+      get: (key) => {
+        this.#memory.noteCaller();
+        return snapshot.get(key);
+      },
       scan: (...range) => snapshot.scan(...range),
       page: (request) => snapshot.page(request),
       close: () => snapshot.close().then(() => this.#collector.wake()),
@@ -188,6 +191,7 @@ export class RocksEngine {
   load(keys: readonly KvKey[]): Promise<void> {
     const slices = slicesOf(keys.toSorted(), Math.min(keysPerLoadMax, Math.ceil(keys.length / loadThreadsPerCall)));
     return inParallel(slices, Math.min(keys.length, loadThreadsPerCall), async (slice) => {
+      this.#memory.noteCaller();
       if (await this.#loadThreads.run(1, () => this.#db.load(slice))) this.#memory.noteThreadWait();
     });
   }
@@ -200,7 +204,9 @@ export class RocksEngine {
 
   /** Up to `limit` entries of [begin, end) as of the call, in order. `end` is at most `keyEnd`. */
   scan(begin: KvKey, end: KvKey, limit: number, isOnce = false): Promise<KvEntry[]> {
-    return isOnce ? this.#scanOnce(begin, end, limit) : this.#db.scan(begin, end, limit);
+    if (isOnce) return this.#scanOnce(begin, end, limit);
+    this.#memory.noteCaller();
+    return this.#db.scan(begin, end, limit);
   }
 
   /** The scan of a snapshot leaves the cache as it is. */

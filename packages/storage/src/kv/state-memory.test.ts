@@ -129,3 +129,22 @@ test("the first read of each table loads no whole filter, and a damaged table sp
   await writeFile(path, (await readFile(path)).fill(0));
   expect((await readEach(2_048)).failedCount).toBe(1);
 });
+
+test("a pass adds an eighth of the budget to the cache, also between other reads, and those get all of it", async () => {
+  let isInPass = false;
+  const memory = new StateMemory(null, { stateCacheBytes: 64 * mib, writeBufferBytes: 2 * mib, isInPass: () => isInPass });
+  const [engine, keys, value] = [await open(await newDirectory(), memory), keysOf(8_000), Buffer.alloc(4_096)];
+  await engine.write(encodeBatch(keys.map((key) => ({ key, value }))), marker);
+  // Another copy says that the state is large.
+  memory.noteTables(new RocksCache(mib), 1_000 * mib);
+  for (const [at, key] of keys.entries()) {
+    isInPass = at % 100 > 0;
+    engine.get(isInPass ? key : keys[0]);
+  }
+  expect(memory.cacheUsedBytes).toBeLessThan(9 * mib);
+  isInPass = false;
+  for (const key of keys) engine.get(key);
+  isInPass = true;
+  engine.get(keys[0]);
+  expect(memory.cacheUsedBytes).toBeGreaterThan(30 * mib);
+});

@@ -5,6 +5,9 @@
  * The caches grow with the state, up to their share of the budget. RocksDB keeps the blocks of
  * deleted tables, so even a small state would fill any cache with time. Each copy has its own: in a
  * common one, an intact table would hide the damage of a file that was copied from it.
+ *
+ * A point read always enters the cache. So while a background pass reads, the cache may only be a
+ * little larger than the other reads have made it.
  */
 import { smallBudget } from "@cfs/core";
 import type { Budget, Clock } from "@cfs/core";
@@ -15,6 +18,8 @@ export interface StateLimits extends Pick<Budget, "stateCacheBytes" | "writeBuff
   readonly openTablesMax?: number;
   /** Descriptors that are kept for each copy, so that it can open all its tables. Default 0. */
   readonly spareTables?: number;
+  /** Whether the present code is a pass over many records. Default: never. */
+  readonly isInPass?: () => boolean;
 }
 
 export const cacheBytesMin: number = 8 << 20;
@@ -28,6 +33,8 @@ const cacheToTables = 3;
 const waitedMsPerSecondMax = 20;
 /** Only the reads that find the state cold hold up the event loop. So that happens this rarely. */
 const coldMs = 30_000;
+/** Of the budget for the caches: what passes may add to them. */
+const passShare = 1 / 8;
 
 export class StateMemory {
   readonly limits: StateLimits;
@@ -36,6 +43,10 @@ export class StateMemory {
   /** The copy that is read has most of the memory. */
   #reader: RocksCache | null = null;
   #strayCount = 0;
+  /** Of the reader's cache: its limit, its growth outside of passes, and its size after the last. */
+  #use = { bytesMax: 0, grownBytes: 0, afterPassBytes: 0 };
+  #isInPass = false;
+  readonly #passBytes: number;
   #recent = { sinceMs: -Infinity, waitedMs: 0 };
   #coldUntilMs: number | null = null;
   /** Of the largest copy. */
@@ -47,6 +58,7 @@ export class StateMemory {
   constructor(clock: Pick<Clock, "monotonicMs"> | null = null, limits: StateLimits = smallBudget) {
     this.#clock = clock;
     this.limits = limits;
+    this.#passBytes = Math.max(cacheBytesMin, Math.floor(passShare * limits.stateCacheBytes));
   }
 
   get cacheUsedBytes(): number {
@@ -67,9 +79,27 @@ export class StateMemory {
     if (cache !== this.#reader) {
       if (this.#reader !== null && ++this.#strayCount < strayReadsMax) return;
       this.#reader = cache;
+      this.#use = { bytesMax: 0, grownBytes: 0, afterPassBytes: 0 };
       this.#divide();
     }
     this.#strayCount = 0;
+    this.noteCaller();
+  }
+
+  /** Before each read that can fill a cache. */
+  noteCaller(): void {
+    const reader = this.#reader;
+    const use = this.#use;
+    if (reader === null || use.grownBytes + this.#passBytes >= use.bytesMax) return;
+    if (this.#isInPass === (this.limits.isInPass?.() ?? false)) return;
+    this.#isInPass = !this.#isInPass;
+    if (this.#isInPass) use.grownBytes += Math.max(0, reader.usedBytes - use.afterPassBytes);
+    else use.afterPassBytes = reader.usedBytes;
+    reader.resize(this.#readerBytes);
+  }
+
+  get #readerBytes(): number {
+    return Math.min(this.#use.bytesMax, this.#isInPass ? this.#use.grownBytes + this.#passBytes : Infinity);
   }
 
   /** The writes of the other copies look up keys too. */
@@ -78,7 +108,8 @@ export class StateMemory {
     const totalBytes = Math.min(wantedBytes, this.limits.stateCacheBytes);
     const otherCount = Math.max(2, this.#copies.size - 1);
     const otherBytes = Math.floor(Math.min(Math.max(totalBytes / 8, cacheBytesMin), totalBytes / 2) / otherCount);
-    for (const cache of this.#copies.keys()) cache.resize(cache === this.#reader ? totalBytes - otherCount * otherBytes : otherBytes);
+    this.#use.bytesMax = totalBytes - otherCount * otherBytes;
+    for (const cache of this.#copies.keys()) cache.resize(cache === this.#reader ? this.#readerBytes : otherBytes);
   }
 
   noteLoopWait(waitedMs: number): void {
