@@ -33,9 +33,11 @@ function scan(state: KvState, begin: KvKey, end: KvKey, limit: number): Promise<
 }
 
 /** The keys in [begin, end) that have versions, fewer than `limit` only at the end. */
-export async function listVersionedKeys(state: KvState, begin: KvKey, end: KvKey, limit: number): Promise<KvKey[]> {
+export async function listVersionedKeys(state: KvState, begin: KvKey, end: KvKey, limit: number, isOnce = false): Promise<KvKey[]> {
   if (state.versions.isEmpty) return [];
-  return (await scan(state, keys.marksKey(begin), keys.marksKey(end), limit)).map(({ key }) => key.slice(1));
+  return (await scanMerged({ ...state.versionScanParts(), isOnce }, keys.marksKey(begin), keys.marksKey(end), limit)).map(({ key }) =>
+    key.slice(1),
+  );
 }
 
 /**

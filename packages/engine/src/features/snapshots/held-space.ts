@@ -16,7 +16,7 @@ import { Rest, Walk } from "../../shards/walk/walk.ts";
 import { HeldCount } from "./held-count.ts";
 import type { HeldCountParts } from "./held-count.ts";
 import { hasLedger, isLedgerDue, LedgerPass } from "./ledger-pass.ts";
-import type { HeldPage, HeldPages } from "./ledger-pass.ts";
+import type { Basis, HeldPage, HeldPages, RecountAllowance } from "./ledger-pass.ts";
 import { SnapshotTenants } from "./snapshot-tenants.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -46,11 +46,12 @@ interface HeldCalls {
 
 const keysPerPage = 64;
 const restTimes = 19;
+const recountPagesPerPass = 8;
 
 export class HeldSpace {
   readonly #parts: HeldSpaceParts;
   readonly #callsOf: CallsOf<HeldCalls>;
-  /** Of shards without a ledger. An index of -1: the count must be repeated in any case. */
+  /** Of shards without a whole ledger. An index of -1: the count must be repeated in any case. */
   #counts = new Map<Shard, { readonly appliedIndex: number; readonly holding: Holding }>();
   readonly #turns = new Serial();
   /** The pass that has not begun yet. */
@@ -106,11 +107,11 @@ export class HeldSpace {
 
   get #holdings(): Holding[] {
     const shards = this.#parts.shards.list.filter(({ isLed, state }) => isLed && state.versions.newest > 0);
-    return shards.flatMap((shard) => shard.state.ledger.head?.sum ?? this.#counts.get(shard)?.holding ?? []);
+    return shards.flatMap((shard) => this.#counts.get(shard)?.holding ?? shard.state.ledger.head?.sum ?? []);
   }
 
   /** With the scrub in it, no fault of a ledger lasts. */
-  async #basisOf(state: KvState): Promise<number[]> {
+  async #basisOf(state: KvState): Promise<Basis> {
     const scrub = state.scrub();
     return [Number(state.versions.cuts.isAdopted), scrub?.isScrubbed === true ? scrub.checkedMs : 0, await this.#tenants.stampOf(state)];
   }
@@ -122,7 +123,7 @@ export class HeldSpace {
       const { state } = shard;
       if (!shard.isLed || (state.versions.newest === 0 && state.ledger.head === null)) continue;
       const isStale = hasLedger(state)
-        ? await isLedgerDue(state, await this.#basisOf(state))
+        ? this.#counts.has(shard) || (await isLedgerDue(state, await this.#basisOf(state)))
         : this.#counts.get(shard)?.appliedIndex !== shard.appliedIndex;
       if (isStale) stale.push(shard);
     }
@@ -156,12 +157,22 @@ export class HeldSpace {
     const list = await snapshots.list();
     const named = new Map(list.map((snapshot) => [snapshot.cut, snapshot]));
     const parts = { trimmer: new Trimmer(views, list), tenants: this.#tenants, named, clock };
+    const allowance = { pageCount: recountPagesPerPass };
     for (const shard of shards) {
       const { state } = shard;
       shard.mustLead();
-      const pages = hasLedger(state) ? new LedgerPass(parts, state).pages(await this.#basisOf(state)) : this.#countWhole(parts, shard);
+      const pages = hasLedger(state) ? this.#countLedger(parts, shard, allowance) : this.#countWhole(parts, shard);
       for await (const page of pages) yield { ...page, shard };
     }
+  }
+
+  /** The last figures stand meanwhile, because a ledger that is built again begins at zero. */
+  async *#countLedger(parts: HeldCountParts, shard: Shard, allowance: RecountAllowance): HeldPages {
+    const { state } = shard;
+    const { head } = state.ledger;
+    if (head !== null && !this.#counts.has(shard)) this.#counts.set(shard, { appliedIndex: -1, holding: structuredClone(head.sum) });
+    yield* new LedgerPass(parts, state, allowance).pages(await this.#basisOf(state));
+    if (state.ledger.head !== null) this.#counts.delete(shard);
   }
 
   async *#countWhole(parts: HeldCountParts, shard: Shard): HeldPages {
@@ -171,7 +182,7 @@ export class HeldSpace {
     const count = new HeldCount(parts, state);
     for (const letter of state.trees.number > 0 ? "EFX" : "EF") {
       const list = (last: KvKey | null): Promise<KvKey[]> =>
-        listVersionedKeys(state, keyAfter(last ?? letter), `${letter}\xff`, keysPerPage);
+        listVersionedKeys(state, keyAfter(last ?? letter), `${letter}\xff`, keysPerPage, true);
       for await (const { items } of pagesOf(keysPerPage, list)) {
         shard.mustLead();
         for (const key of items) await count.addRecord(key, "here");

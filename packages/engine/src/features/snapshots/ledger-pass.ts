@@ -22,7 +22,17 @@ export interface HeldPage {
 
 export type HeldPages = AsyncGenerator<HeldPage, void, void>;
 
+/** A change of any of them makes all lots due. */
+export type Basis = readonly [isAdopted: number, scrubbedMs: number, tenantStamp: number];
+
+/** The pages that are left for recounts after a scrub, in one pass over all shards. */
+export interface RecountAllowance {
+  pageCount: number;
+}
+
 const keysPerPage = 256;
+/** It follows the stored basis during a count that only confirms right figures. */
+const recountMark = 1;
 /** A command ends with the lot that reaches so many cuts, versions and segments. */
 const rowsPerCommand = 1_024;
 /** A count can make further lots due, and so can the trimming after it. */
@@ -49,26 +59,37 @@ export async function isLedgerDue(state: KvState, basis: readonly number[]): Pro
 export class LedgerPass {
   readonly #parts: HeldCountParts;
   readonly #state: KvState;
+  readonly #allowance: RecountAllowance;
   #hasMadeWork = true;
 
-  constructor(parts: HeldCountParts, state: KvState) {
+  constructor(parts: HeldCountParts, state: KvState, allowance: RecountAllowance) {
     this.#parts = parts;
+    this.#allowance = allowance;
     this.#state = state;
   }
 
-  async *pages(basis: readonly number[]): HeldPages {
+  async *pages(basis: Basis): HeldPages {
     const { ledger } = this.#state;
     // A listing goes to its end first, so a basis that keeps changing starves no lot.
-    yield* this.#list();
-    if (ledger.head !== null && ledger.head.basis.join() !== basis.join()) yield* this.#audit();
+    yield* this.#list(basis);
+    const isOutdated = ledger.head?.cursor === "" && ledger.head.basis.join() !== basis.join();
+    const mustCount = isOutdated && (!this.#isRightFor(basis) || this.#allowance.pageCount > 0);
+    if (mustCount) yield* this.#audit();
     const goneCuts = goneCutsOf(this.#state);
     for (const cut of goneCuts) yield* this.#wake(cut);
     if (ledger.head === null) yield* this.#clear();
-    if (ledger.head?.basis.join() !== basis.join()) yield { items: [], step: { kind: "list", basis, cursor: "E", due: [] } };
-    yield* this.#list();
+    if (mustCount || ledger.head === null)
+      yield { items: [], step: { kind: "list", basis: this.#isRightFor(basis) ? [...basis, recountMark] : basis, cursor: "E", due: [] } };
+    yield* this.#list(basis);
     for (let sweep = 0; sweep < sweepsMax; sweep++) if (this.#hasMadeWork) yield* this.#sweep();
     for (const cut of goneCuts)
       if ((await ledger.list(watchPrefix(cut), null, 1)).length === 0) yield { items: [], step: { kind: "forget", cut } };
+  }
+
+  /** A scrub alone changes no figure. */
+  #isRightFor([isAdopted, , tenantStamp]: Basis): boolean {
+    const stored = this.#state.ledger.head?.basis;
+    return stored?.[0] === isAdopted && stored[2] === tenantStamp;
   }
 
   #keysBelow(prefix: KvKey): Pages<KvKey> {
@@ -94,9 +115,11 @@ export class LedgerPass {
   }
 
   /** Makes all lots due. Their holdings count until they are replaced. */
-  async *#list(): HeldPages {
+  async *#list(basis: Basis): HeldPages {
     const { ledger } = this.#state;
     for (let head = ledger.head; head !== null && head.cursor !== ""; head = ledger.head) {
+      // A recount goes in slices, so the trimmer rests and counts new changes between them.
+      if (head.basis[basis.length] === recountMark && this.#isRightFor(basis) && this.#allowance.pageCount-- <= 0) return;
       const due = new Set<Lot>();
       let { cursor } = head;
       for (let isFull = false; !isFull && cursor !== "";) {
@@ -104,12 +127,15 @@ export class LedgerPass {
         const keys =
           letter === "S"
             ? (await ledger.list(ledgerKeys.holding, cursor, keysPerPage)).filter((lot) => lot.startsWith(letter))
-            : await listVersionedKeys(this.#state, keyAfter(cursor), `${letter}\xff`, keysPerPage);
+            : await listVersionedKeys(this.#state, keyAfter(cursor), `${letter}\xff`, keysPerPage, true);
         for (const key of keys) due.add(letter === "S" ? key : lotOf(key));
         isFull = keys.length === keysPerPage;
         cursor = keys[keysPerPage - 1] ?? letters.charAt(letters.indexOf(letter) + 1);
       }
-      yield { items: [], step: { kind: "list", basis: head.basis, cursor, due: [...due] } };
+      yield {
+        items: [],
+        step: { kind: "list", basis: cursor === "" ? head.basis.slice(0, basis.length) : head.basis, cursor, due: [...due] },
+      };
     }
   }
 

@@ -4,7 +4,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { ledgerKeys, listSnapshots, listVersionedKeys, regionBytes } from "@cfs/namespace";
 import type { Command, SnapshotChange } from "@cfs/namespace";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Shards } from "../../shards/shards.ts";
 import { Views } from "../../shards/views/views.ts";
 import { FreeingBed } from "../../testing/freeing-bed.ts";
@@ -176,6 +176,33 @@ test.each(Object.entries(ledgerKeys))("a damaged or lost %s frees nothing, and i
     bed.must({ type: "setScrub", scrub: { checkedMs: 5, isScrubbed: true, passed: 0, beganMs: 0 } });
     expect(await bed.count()).toEqual({ totalBytes: 2_007, ownBytes: new Map([[2, 2_007]]), isCurrent: true });
   }
+});
+
+const scrubbed = { type: "setScrub", scrub: { checkedMs: 5, isScrubbed: true, passed: 0, beganMs: 0 } } as const;
+
+test("the recount after a scrub goes in slices, and each also counts what has changed", async () => {
+  const bed = new Bed();
+  const inos = bed.changedFiles(2_200);
+  expect(await bed.count()).toMatchObject({ totalBytes: 220_000, isCurrent: true });
+  bed.must(scrubbed);
+  bed.punch(inos[2_199], 100, 7);
+  expect(await bed.count()).toMatchObject({ totalBytes: 220_007, isCurrent: false });
+  bed.restart();
+  expect(await bed.count()).toMatchObject({ totalBytes: 220_007, isCurrent: true });
+});
+
+test("the last figure stands while a ledger is built again", async () => {
+  const bed = new Bed();
+  bed.changedFiles(20);
+  await bed.count();
+  bed.restart();
+  bed.kv.write((await bed.kv.scan({ begin: ledgerKeys.holding, end: "w", limit: 1 })).map(({ key }) => ({ key, value: null })));
+  bed.must(scrubbed);
+  const [{ shards }, shown] = [bed, new Set<number>()];
+  const space = new HeldSpace({ shards, views: new Views(shards), snapshots: { list: () => listSnapshots(bed.state) }, clock });
+  vi.spyOn(shards.first, "mustLead").mockImplementation(() => void shown.add(space.totalBytes));
+  await space.passIfDue();
+  expect([...shown]).toEqual([2_000]);
 });
 
 test("older rules store no ledger, and count the same", async () => {
