@@ -76,6 +76,26 @@ test("an indexer that hangs is replaced", async () => {
   await expect.poll(() => fileCount(catalog), untilStarted).toBe(1);
 });
 
+test("a server of 0.3.0 can use this indexer, and one that it refuses keeps its index", { timeout: 2 * untilStarted.timeout }, async () => {
+  let version = 1;
+  const { stringify } = JSON;
+  // The settings are the argument of the process.
+  using settings = vi.spyOn(JSON, "stringify");
+  settings.mockImplementation((...all) => stringify(...all)?.replace(/(?<="protocolVersion":)\d+/, `${version}`));
+  const [real, source] = [systemClock(), madeUpSource(["a"])];
+  const moves = vi.spyOn(source, "moves");
+  await using catalog = catalogIn(newDirectory(), { ...real, after: (delayMs, callback) => real.after(Math.min(delayMs, 100), callback) });
+  catalog.attach(source);
+  await catalog.reset(true);
+  await expect.poll(() => catalog.state.state === "ready" || catalog.state.failures > 0, untilStarted).toBe(true);
+  expect([catalog.state.failures, moves.mock.calls.length]).toEqual([0, 0]);
+  expect(await fileCount(catalog)).toBe(1);
+  version = 0;
+  process.kill(catalog.state.pid, "SIGKILL");
+  await expect.poll(() => catalog.state.failures >= 4 && catalog.state.pid > 0, untilStarted).toBe(true);
+  expect(existsSync(join(catalog.directory, "index.duckdb"))).toBe(true);
+});
+
 test("it says why it does not run", async () => {
   const file = join(newDirectory(), "file");
   writeFileSync(file, "");

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import type { IndexState } from "@cfs/api";
 import { BackOff, callOn, CfsError, pause, placeOf, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { upgradedWords } from "@cfs/core/child";
 import { isPassing } from "@cfs/engine";
 import { IndexerProcess } from "./indexer-process.ts";
 import type { IndexerEnd } from "./indexer-process.ts";
@@ -146,7 +147,7 @@ export class Catalog {
   async #ended(ended: IndexerProcess, { reason, isDamaged }: IndexerEnd, index: IndexOptions, startedMs: number): Promise<void> {
     if (this.#process !== ended) return;
     this.#process = null;
-    this.#badStarts = this.#report?.state === "ready" ? 0 : this.#badStarts + 1;
+    this.#badStarts = this.#report?.state === "ready" || reason.text.includes(upgradedWords) ? 0 : this.#badStarts + 1;
     if (this.#clock.monotonicMs() - startedMs >= goodRunMs) this.#pauses.reset();
     const isWiped = isDamaged || this.#badStarts >= badStartsMax;
     this.#failed(reason.text, index);

@@ -116,12 +116,15 @@ export function endWith(lastWords: string): void {
   endAtOnce();
 }
 
+/** The last words of a program that is newer than its parent. Its files are sound. */
+export const upgradedWords: string = "cfs was upgraded; restart this server";
+
 /** The first step of a program. After an upgrade, its files can be newer than its parent. */
 export function beginChild(title: string, hasProtocolOfParent: boolean): void {
   process.title = title;
   process.once("disconnect", endAtOnce);
   if (!process.connected) endAtOnce();
-  if (!hasProtocolOfParent) endWith("cfs was upgraded; restart this server");
+  if (!hasProtocolOfParent) endWith(upgradedWords);
 }
 
 /** Calls of the parent wait until the program does this. */

@@ -5,8 +5,8 @@
  */
 import { callOn, CfsError, systemClock } from "@cfs/core";
 import { beginChild, callsOfParent, endAtOnce, endWith } from "@cfs/core/child";
-import { damagedMark, protocolVersion } from "../protocol.ts";
-import type { IndexerCalls, IndexerSettings, Report, ServerCalls } from "../protocol.ts";
+import { damagedMark, protocolVersion, protocolWithoutMoves } from "../protocol.ts";
+import type { IndexerCalls, IndexerSettings, Report, ServerCalls, Source } from "../protocol.ts";
 import { Database } from "./database.ts";
 import { Follower } from "./follower.ts";
 import { questionsTo } from "./questions.ts";
@@ -17,9 +17,15 @@ function fail(problem: string, isDamaged: boolean): void {
   endWith(`${isDamaged ? damagedMark : ""}${problem}`);
 }
 
+/** Any file may have moved, so the indexer reads all of them again from time to time. */
+function withoutMoves({ begin, namePage, factPage, changes, facts }: Source): Source {
+  return { begin, namePage, factPage, changes, facts, moves: async () => ({ counts: [], inos: [], isGap: true, hasMore: false }) };
+}
+
 async function main(): Promise<void> {
   const settings = JSON.parse(process.argv[2] ?? "") as IndexerSettings;
-  beginChild("cfs-indexer", settings.protocolVersion === protocolVersion);
+  const lacksMoves = settings.protocolVersion === protocolWithoutMoves;
+  beginChild("cfs-indexer", lacksMoves || settings.protocolVersion === protocolVersion);
   process.umask(0o077);
   const clock = systemClock();
   const database = await Database.open({ clock, onFatal: fail }, settings).catch((reason: unknown) => {
@@ -30,7 +36,7 @@ async function main(): Promise<void> {
   });
   const server = callsOfParent<ServerCalls>((name, args) => callOn(calls, name, args));
   const onReport = (report: Report): void => void server.report(report).catch(endAtOnce);
-  const follower = new Follower({ database, source: server, nodeId: settings.nodeId, clock, onReport });
+  const follower = new Follower({ database, source: lacksMoves ? withoutMoves(server) : server, nodeId: settings.nodeId, clock, onReport });
   const calls: IndexerCalls = { ...questionsTo(database), catchUp: (untilMs, waitMs) => follower.catchUp(untilMs, waitMs) };
   const beat = (): void => {
     server.beat().catch(endAtOnce);
