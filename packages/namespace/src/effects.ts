@@ -11,6 +11,7 @@ import type { Name } from "@cfs/core";
 import type { Rename } from "./commands.ts";
 import { noteChange, noteName, noteRename } from "./feed/note-events.ts";
 import type { Change, ChangeKind } from "./feed/note-events.ts";
+import { isCached } from "./keep/cache-marks.ts";
 import { noteArrival } from "./keep/note-arrival.ts";
 import { leaveHome, setHome } from "./names/homes.ts";
 import type { Arrival } from "./names/names.ts";
@@ -42,6 +43,8 @@ export function nameCame(state: State, inode: Inode, directory: Inode, name: Nam
     const isFirst = inode.kind === "directory" || inode.nlink === 1;
     noteName(state, isFirst ? "created" : "linked", arrival.by, inode, directory.ino, name);
   }
+  if (isCached(inode))
+    state.contentOf(inode.ino)?.cacheCounters.noteMove(inode, how === "moved" ? arrival.parent : inode.home?.parent, directory.ino);
   if (how !== "linked" || inode.home === undefined) setHome(state, inode, directory.ino, name);
   noteArrival(state, inode, directory, arrival);
   if (how === "linked") noteReturn(state, inode, arrival.by);

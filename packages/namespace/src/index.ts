@@ -267,7 +267,7 @@ export type { ReclaimStep } from "./references/reference-format.ts";
 export { nextReferenceStep } from "./references/reference-pass.ts";
 export { refersBack } from "./references/reference-state.ts";
 export { visitExtents } from "./content/file-ranges.ts";
-export type { CacheChanges } from "./keep/cache-changes.ts";
+export type { CacheChanges, CacheTrail } from "./keep/cache-changes.ts";
 export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";
 export { keepSettingsCodec } from "./keep/keep-format.ts";
 export { keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";

@@ -8,10 +8,9 @@ import { CfsError, slicesOf } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { isCached, keepItemsMax, shardOf } from "@cfs/namespace";
 import type { KvState, Moment, PlacedDirent } from "@cfs/namespace";
-import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
-import type { CacheMarks } from "./cache-plan.ts";
+import type { ShardTrail } from "./cache-trails.ts";
 import { changeKeepIn } from "./kept-directories.ts";
 import type { ServerLeases } from "./server-leases.ts";
 
@@ -33,7 +32,7 @@ interface Facts {
 export type CacheFile = PlacedDirent & Facts;
 
 interface CacheCalls {
-  cacheMarks(): (CacheMarks | null)[];
+  cacheTrails(): (ShardTrail | null)[];
   cacheFacts(inos: readonly InodeNumber[]): (Facts | null)[];
   removeCached(parent: InodeNumber, files: readonly CacheFile[]): Promise<CacheFile[]>;
 }
@@ -44,8 +43,8 @@ const root = { uid: 0, gid: 0, groups: null } as const;
 
 const msOf = (sec: number, nsec: number): number => sec * 1000 + nsec / 1e6;
 
-function marksOf({ figures, cacheCounters, keep }: KvState): CacheMarks | null {
-  return figures.areKept ? { ...cacheCounters.changes, settings: keep.settings.number } : null;
+function trailOf(shard: number, { figures, cacheCounters, keep }: KvState): ShardTrail | null {
+  return figures.areKept ? { ...cacheCounters.takeTrail(), shard, settings: keep.settings.number } : null;
 }
 
 export class CacheFiles {
@@ -58,7 +57,7 @@ export class CacheFiles {
     this.#parts = parts;
     this.#callsOf = parts.shards.offer<CacheCalls>(
       {
-        cacheMarks: () => parts.shards.list.map(({ state }) => marksOf(state)),
+        cacheTrails: () => parts.shards.list.map(({ id, state }) => trailOf(id, state)),
         cacheFacts: (inos) => inos.map((ino) => this.#factsOf(ino)),
         removeCached: (parent, files) => this.#remove(parent, files),
       },
@@ -67,10 +66,10 @@ export class CacheFiles {
   }
 
   /** On the coordinator. Null under older rules, whose nodes would never answer. */
-  async marks(): Promise<CacheMarks | null> {
+  async trails(): Promise<ShardTrail[] | null> {
     if (!this.#parts.shards.first.state.figures.areKept) return null;
-    const all = (await this.#callsOf.everywhere((calls) => calls.cacheMarks())).flat();
-    return all.every((marks) => marks !== null) ? sumOf(all) : null;
+    const all = (await this.#callsOf.everywhere((calls) => calls.cacheTrails())).flat();
+    return all.every((trail) => trail !== null) ? all : null;
   }
 
   /** What the last walks of large caches have found, also those of earlier coordinators. */

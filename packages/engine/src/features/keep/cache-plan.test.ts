@@ -30,12 +30,12 @@ class Bed {
         return found;
       },
       remove: async (chosen) => chosen.filter(({ ino }) => this.files.delete(ino) && ++this.marks.names > 0),
-      marks: async () => ({ ...this.marks }),
+      trails: async () => [{ shard: 1, settings: 1, before: this.marks, after: this.marks, directories: [], moves: [] }],
       savedWalks: () => this.#saved,
       saveWalks: async (amounts) => void (this.#saved = amounts),
     };
     return new Caches({
-      views: { list },
+      views: { list, inode: async () => null },
       files,
       directories: {
         settings: { number: 1, defaults: [], caches: [this.cache] },

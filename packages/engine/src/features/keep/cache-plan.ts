@@ -27,7 +27,7 @@ const fields = ["root", "beganMs", "countedMs", "bytes", "fileCount", "nextExpir
 export const largeFiles = 4_096;
 /** Of the size and of the age. */
 const slackShare = 1 / 32;
-/** The marks are of all caches. So a full one must not be walked for each write to another. */
+/** A cache that is exactly full must not be walked for each write. */
 const overShare = 1 / 1_024;
 const namesShare = 1 / 4;
 const [calmMsMin, calmMsPerFile] = [300_000, 100];

@@ -1,9 +1,11 @@
 /** A real engine with two shards removes the files of a cache. */
-import { CfsError, inodeNumber, rootInode } from "@cfs/core";
+import { CfsError, inodeNumber, rootInode, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { live, shardOf } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
+import { sumOf } from "../../shards/shards.ts";
 import { EngineBed } from "../../testing/engine-bed.ts";
+import { Caches } from "./caches.ts";
 
 const caller = { uid: 0, gid: 0, groups: null };
 const patiently = { timeout: 30_000, interval: 20 };
@@ -55,7 +57,13 @@ test("the marks count names and growth in caches, and nothing outside", async ()
   await using bed = await EngineBed.start({ shardCount: 2, driveCount: 1 });
   await withFiles(bed);
   await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 9_000 });
-  expect(await bed.engine.keep.cacheFiles.marks()).toEqual({ settings: 2, names: 7, resizes: 4, grownKib: 4_096 });
+  const trails = (await bed.engine.keep.cacheFiles.trails()) ?? [];
+  expect(sumOf(trails.map(({ after, settings }) => ({ ...after, settings })))).toEqual({
+    settings: 2,
+    names: 7,
+    resizes: 4,
+    grownKib: 4_096,
+  });
 });
 
 test("a file that is used after it was chosen stays", async () => {
@@ -83,4 +91,45 @@ test("a directory that a mount keeps, or a cache that cannot be read, stops no o
   );
   await keep.directories.setCache({ root, path: "/kv", ttlSec: 1, sizeBytes: 0 });
   await expect.poll(left, patiently).toEqual(["d", "moved"]);
+});
+
+test("changes in one cache cost no walk of another, unless their trail is lost or a file crosses over", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2, driveCount: 1 });
+  const { keep, views } = bed.engine;
+  vi.spyOn(keep.caches, "round").mockResolvedValue();
+  const quiet = await bed.makeDirectory("quiet");
+  await keep.directories.setCache({ root: quiet, path: "/quiet", ttlSec: 0, sizeBytes: mebi / 2 });
+  const { root, inos } = await withFiles(bed);
+  let nowMs = 0;
+  const [clock, usage] = [{ ...systemClock(), monotonicMs: () => nowMs }, () => ({ inodes: nowMs, allocatedBytes: 0 })];
+  const caches = new Caches({ views, files: keep.cacheFiles, directories: keep.directories, usage, clock });
+  const lists = vi.spyOn(views, "list");
+  const walked = async (): Promise<InodeNumber[]> => {
+    nowMs++;
+    lists.mockClear();
+    await caches.round();
+    return [quiet, root].filter((top) => lists.mock.calls.some(([, parent]) => parent === top));
+  };
+  expect(await walked()).toEqual([quiet, root]);
+  const change = { caller, time: { sec: 0, nsec: 0 } };
+  const parent = (await views.inode(live, inos[0]))?.home?.parent ?? rootInode;
+  await bed.write({ ino: inos[0], offsetBytes: mebi, lengthBytes: 9_000 });
+  await bed.run({ type: "unlink", parent, name: "new" as Name, directory: false, ...change }, 1);
+  await bed.create(0, root);
+  expect(await walked()).toEqual([root]);
+  await bed.create(0, root);
+  await keep.cacheFiles.trails();
+  expect(await walked()).toEqual([quiet, root]);
+  const trails = vi.spyOn(keep.cacheFiles, "trails");
+  await bed.run(
+    { type: "rename", parent, name: "used" as Name, newParent: quiet, newName: "used" as Name, flags: 0, whiteout: 0, ...change },
+    1,
+  );
+  // The second shard of a transaction follows a moment later.
+  await expect.poll(() => bed.engine.shards.first.state.dirent(quiet, "used" as Name)).not.toBeNull();
+  expect([await walked(), caches.reports[0].evictedCount]).toEqual([[quiet, root], 1]);
+  expect(trails).toHaveResolvedWith([
+    expect.anything(),
+    expect.objectContaining({ moves: [{ from: parent, to: quiet, kib: 1_024, hasDirectory: false }] }),
+  ]);
 });

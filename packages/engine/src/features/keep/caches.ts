@@ -9,6 +9,7 @@ import { earliestMs, formatBytes, isDefect, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { keepItemsMax, live } from "@cfs/namespace";
 import type { CacheDirectory, Usage } from "@cfs/namespace";
+import { sumOf } from "../../shards/shards.ts";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Views } from "../../shards/views/views.ts";
 import { namePages } from "../../shards/walk/pages.ts";
@@ -17,11 +18,12 @@ import { Rest, Walk } from "../../shards/walk/walk.ts";
 import type { CacheFile, CacheFiles } from "./cache-files.ts";
 import { amountsOf, areCounted, isWalkDue, largeFiles, marksOfUsage, targetBytesOf, UseAges, walkedIn } from "./cache-plan.ts";
 import type { CacheMarks, Walked } from "./cache-plan.ts";
+import { CacheTrails } from "./cache-trails.ts";
 import type { KeptDirectories } from "./kept-directories.ts";
 
 export interface CachesParts {
-  readonly views: Pick<Views, "list">;
-  readonly files: Pick<CacheFiles, "look" | "remove" | "marks" | "savedWalks" | "saveWalks">;
+  readonly views: Pick<Views, "list" | "inode">;
+  readonly files: Pick<CacheFiles, "look" | "remove" | "trails" | "savedWalks" | "saveWalks">;
   readonly directories: Pick<KeptDirectories, "settings" | "endRestore" | "placed">;
   /** Of the whole file system. */
   readonly usage: () => Pick<Usage, "inodes" | "allocatedBytes">;
@@ -79,11 +81,13 @@ function oldest(files: CacheFile[]): CacheFile[] {
 export class Caches {
   readonly #parts: CachesParts;
   readonly #progress = new Map<InodeNumber, Progress>();
+  readonly #trails: CacheTrails;
   #asked: { readonly stamp: string; readonly untilMs: number; readonly marks: CacheMarks | null } | null = null;
   readonly walk: Walk = new Walk();
 
   constructor(parts: CachesParts) {
     this.#parts = parts;
+    this.#trails = new CacheTrails(parts.views);
   }
 
   get #nowMs(): number {
@@ -140,12 +144,20 @@ export class Caches {
   }
 
   async #marks(): Promise<CacheMarks | null> {
-    const { directories, files, usage, clock } = this.#parts;
+    const { directories, usage, clock } = this.#parts;
     const { inodes, allocatedBytes } = usage();
     const [stamp, nowMs] = [`${directories.settings.number} ${inodes} ${allocatedBytes}`, clock.monotonicMs()];
     if (this.#asked?.stamp !== stamp || nowMs >= this.#asked.untilMs)
-      this.#asked = { stamp, untilMs: nowMs + marksMs, marks: await files.marks() };
+      this.#asked = { stamp, untilMs: nowMs + marksMs, marks: await this.#ask() };
     return this.#asked.marks;
+  }
+
+  async #ask(): Promise<CacheMarks | null> {
+    const trails = await this.#parts.files.trails();
+    if (trails === null) return null;
+    const discount = await this.#trails.follow(trails, [...this.#progress.keys()]);
+    for (const progress of this.#progress.values()) progress.walked &&= discount(progress.walked);
+    return sumOf(trails.map(({ after, settings }) => ({ ...after, settings })));
   }
 
   async #visit(cache: CacheDirectory, counted: CacheMarks | null): Promise<void> {
