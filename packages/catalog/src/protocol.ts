@@ -14,7 +14,7 @@ import type { FeedEvent, FeedPage } from "@cfs/namespace";
 
 /** An upgrade can replace the indexer's code under a server. So each change here raises this. */
 export const protocolVersion = 3;
-/** That of servers up to 0.3.0. They delete the index of an indexer that refuses them three times. */
+/** Of servers up to 0.3.0. They delete the index if the indexer refuses them three times. */
 export const protocolWithoutMoves = 1;
 /** An indexer that finds its files damaged writes this before its last words. */
 export const damagedMark = "the index is damaged, and is built again: ";

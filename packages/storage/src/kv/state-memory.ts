@@ -43,7 +43,7 @@ export class StateMemory {
   /** The copy that is read has most of the memory. */
   #reader: RocksCache | null = null;
   #strayCount = 0;
-  /** Of the reader's cache: its limit, its growth outside of passes, and its size after the last. */
+  /** Of the reader's cache: its limit, its growth outside of passes, and its size after one. */
   #use = { bytesMax: 0, grownBytes: 0, afterPassBytes: 0 };
   #isInPass = false;
   readonly #passBytes: number;

@@ -186,7 +186,7 @@ test("it reports a record that cannot be decoded, and reads the segments behind 
   await using bed = await bedWithData(2);
   const clock = new HurriedClock();
   const { scrubber } = await epoch(bed, clock);
-  const [{ id }] = await bed.segments();
+  const { id } = (await bed.segments())[0] ?? expect.unreachable();
   bed.damageRecord(id);
   clock.advance(periodMs);
   await scrubber.step();
