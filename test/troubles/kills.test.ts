@@ -59,7 +59,7 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
   const stallsMs: number[] = [];
   for (let round = 0; round < rounds / 20; round++) stallsMs.push(await load.stallMs(() => kill(site.servers).then(() => restart(site))));
   // Three voters can serve, but they cannot read segments of six nodes. Reads must wait.
-  const early = site.followers.slice(0, 3);
+  const early = site.fullFollowers.slice(0, 3);
   await kill(site.servers);
   await Promise.all(early.map((server) => server.start()));
   await site.settled();
@@ -76,9 +76,11 @@ test.skipIf(isSkipped())("six nodes lose one, two and all of them under load", {
     const load = new Load(site, mount, ["small", "reread"]);
     await load.goesOn();
     for (const count of [3, 6]) report(`stall while the cluster grows to ${count}`, await load.stallMs(() => site.growTo(count)));
-    const { nodes } = await site.admin<{ nodes: { replicas: number }[] }>("admin", "node", "list");
+    const { nodes } = await site.admin<{ nodes: { replicas: number; leads: number }[] }>("admin", "node", "list");
     const counts = nodes.map(({ replicas }) => replicas).toSorted((one, other) => one - other);
-    expect(counts).toEqual([1, ...Array.from({ length: 5 }, () => site.shardCount)]);
+    const sixth = Math.round(site.shardCount / 6);
+    expect(counts).toEqual([1 + sixth, site.shardCount - sixth, ...Array.from({ length: 4 }, () => site.shardCount)]);
+    expect(nodes.map(({ leads }) => leads)).not.toContain(0);
     await load.verify();
     await site.must("find", mount.path, "-mindepth", "1", "-delete");
     await killOne(site, mount);

@@ -101,7 +101,7 @@ test.skipIf(isSkipped())(`partitions leave linearizable histories (seed ${seed})
     const [near, far] = await Promise.all([site.mount(), site.mount()]);
     const scene = { site, near, far, load: new Load(site, near, ["small", "bulk"]) };
     for (let round = 0; round < rounds; round++) {
-      const majority = site.followers.slice(0, site.servers.length / 2);
+      const majority = site.fullFollowers.slice(0, site.servers.length / 2);
       await split(
         scene,
         "halves",

@@ -139,6 +139,12 @@ export class Site {
     return this.#reported("voters").filter((server) => server !== serving);
   }
 
+  /** Followers that vote in all shards. The last voter of six servers shares its seat. */
+  get fullFollowers(): readonly Server[] {
+    const last = Math.max(...this.#reported("voters").map(({ number }) => number));
+    return this.followers.filter(({ number }) => this.servers.length !== 6 || number !== last);
+  }
+
   /**
    * Waits until the coordinator reaches all servers that run, and no replica or leader has to move.
    */

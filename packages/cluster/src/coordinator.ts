@@ -24,6 +24,7 @@ import { nextLeaders, prefer, replaceLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters } from "./replicas/replica-plan.ts";
+import { seatsWithSixth } from "./replicas/sixth-node.ts";
 import { slowNodes } from "./replicas/slow-nodes.ts";
 import { VoterCount } from "./replicas/voter-count.ts";
 import { Rest } from "./rest.ts";
@@ -149,6 +150,8 @@ export class Coordinator {
     const beganMs = clock.monotonicMs();
     const epoch = this.#nextEpoch();
     if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, clock);
+    // Otherwise the first beat of a new coordinator could begin a move that the second takes back.
+    this.#voterCount.refresh();
     const offers = await this.#offers(epoch);
     this.#parts.time.decide(replicas.self, this.#up, offers.values());
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
@@ -393,7 +396,10 @@ export class Coordinator {
     const { voterCountMax } = this;
     const slow = replicas.map === null ? undefined : slowNodes(replicas.map, voterCountMax);
     const voters = chooseVoters({ nodes, slow, voters: replicas.voters, leader: replicas.self, isUp, isLost, voterCountMax });
-    return { up: this.#up, lost: nodes.map(({ number }) => number).filter(isLost), voters, ...(voterCountMax > 5 && { voterCountMax }) };
+    // Data that survives three of six nodes needs a half that has the majority in all shards.
+    const sixthSeats = replicas.map === null || this.#voterCount.hasThreeParities ? undefined : seatsWithSixth(replicas.map, voters, slow);
+    const lost = nodes.map(({ number }) => number).filter(isLost);
+    return { up: this.#up, lost, voters, ...(voterCountMax > 5 && { voterCountMax }), ...(sixthSeats && { sixthSeats }) };
   }
 
   #beat(): void | "done" {

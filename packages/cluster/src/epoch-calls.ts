@@ -52,6 +52,8 @@ export interface Beat {
   readonly voters: readonly number[];
   /** Of each shard. Absent for five, which is all that older releases know. */
   readonly voterCountMax?: number;
+  /** Of every sixth shard, in a cluster of six (sixth-node.ts). Absent: those of the first. */
+  readonly sixthSeats?: readonly number[];
   /** By node, for `cfs admin node list`. */
   readonly shares: Readonly<Record<number, { readonly replicas: number; readonly leads: number }>>;
 }
@@ -117,6 +119,6 @@ export interface EpochCalls {
   beat(beat: Beat | null, releases: readonly Release[], delayMs?: number, licence?: Stamp, time?: Uint8Array): Pulse;
 }
 
-export function basisOf(mapEpoch: number, { up, lost, voters, voterCountMax }: Omit<Beat, "shares">): string {
-  return [mapEpoch, up, lost, voters, ...(voterCountMax === undefined ? [] : [voterCountMax])].join("/");
+export function basisOf(mapEpoch: number, { up, lost, voters, voterCountMax, sixthSeats = [] }: Omit<Beat, "shares">): string {
+  return [mapEpoch, up, lost, voters, ...(voterCountMax === undefined ? [] : [voterCountMax]), ...sixthSeats].join("/");
 }

@@ -133,6 +133,8 @@ export const rulesWithMountAdapter: number = 11;
 export const rulesWithHold: number = 11;
 /** The first version in which nodes without flash leave their votes to others. */
 export const rulesWithFlashVoters: number = 11;
+/** The first version in which all of six nodes vote in some shards. */
+export const rulesWithSixLeaders: number = 11;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -61,7 +61,8 @@ await using cluster = await NodeCluster.start({ nodes: serverCount, drives: 1 })
 // Shards that still move would disturb the first rounds.
 await cluster.until((nodes) => {
   const counts = nodes.filter(({ role }) => role !== "ROLE_LEARNS").map(({ leads }) => leads);
-  return Math.max(...counts) - Math.min(...counts) <= 1;
+  // The sixth server can take shards only from those that lead one of its own.
+  return Math.max(...counts) - Math.min(...counts) <= (serverCount === 6 ? 2 : 1);
 });
 const mount = await cluster.mount();
 mkdirSync(join(mount.path, "sub"));

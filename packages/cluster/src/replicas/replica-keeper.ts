@@ -17,6 +17,7 @@ import { LagWatch } from "./lag-watch.ts";
 import { usesPayloadsUpTo } from "./old-payloads.ts";
 import { areVotersSpread, chooseVoters, metadataNodes, metadataNodesMax, nextSteps, planGroups, votesWithFirst } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
+import { isShardOfSixth } from "./sixth-node.ts";
 import { slowNodes } from "./slow-nodes.ts";
 
 export interface ReplicaKeeperParts {
@@ -95,12 +96,18 @@ export class ReplicaKeeper {
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
     // When hundreds of nodes join at once, they must not all get a copy of each shard.
     const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
-    const { voterCountMax } = beat;
+    const { voterCountMax, sixthSeats } = beat;
     const slow = slowNodes(map, voterCountMax);
     const view = { nodes, slow, voterCountMax, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
     const wanted = metadataNodes(nodes, view.isLost, metadataNodesMax);
     const quick = nodes.filter(({ number }) => !slow.has(number));
     const planned = planGroups(quick, shardCount, metadataNodesMax, voterCountMax);
+    const chooseFor = (shard: number, voters: readonly number[]): readonly number[] => {
+      if (sixthSeats !== undefined && isShardOfSixth(shard))
+        return chooseVoters({ ...view, voters, wanted, group: { id: 0, members: sixthSeats } });
+      const isWithFirst = !areVotersSpread(nodes) || votesWithFirst(shard, rulesVersion, beat.voters, wanted);
+      return isWithFirst ? beat.voters : chooseVoters({ ...view, voters, wanted, group: planned[shard] }, shard);
+    };
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {
@@ -108,8 +115,7 @@ export class ReplicaKeeper {
       const status = driver.status(group);
       const { voters, learners } = status.configuration;
       const isFirst = group === firstGroup;
-      const isWithFirst = !areVotersSpread(nodes) || votesWithFirst(group - 1, rulesVersion, beat.voters, wanted);
-      const chosen = isWithFirst ? beat.voters : chooseVoters({ ...view, voters, wanted, group: planned[group - 1] }, group - 1);
+      const chosen = chooseFor(group - 1, voters);
       // The next leader takes the vote of this node away. The second node is on its way to vote.
       const goal = { voters: [...new Set([...chosen, self])], learners: isFirst ? everybody : chosen.length < 3 ? few : [] };
       const isMoving = !this.#isAt(group, goal);

@@ -1,9 +1,9 @@
 /**
  * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure. Up to
- * six nodes, all shards have the voters of the first shard. So one half of four or six nodes has
- * the majority in every shard. In larger clusters, each shard has its voters in one group of the
- * metadata nodes (voter-groups.ts). Every node has a replica of the first shard, which has the
- * cluster map.
+ * six nodes, shards have the voters of the first shard, except those of sixth-node.ts. So one half
+ * of four nodes has the majority in every shard. In larger clusters, each shard has its voters in
+ * one group of the metadata nodes (voter-groups.ts). Every node has a replica of the first shard,
+ * which has the cluster map.
  */
 import { failureDomains, sharedHosts } from "@cfs/engine";
 import { rootFilesSlot, rulesWithRootFiles } from "@cfs/namespace";

@@ -35,19 +35,30 @@ export class VoterCount {
   }
 
   current(): number {
-    const { replicas, logger } = this.#parts;
+    const { replicas } = this.#parts;
+    this.refresh();
     if (replicas.map === null || replicas.map.nodes.length < 7) return 5;
+    // A new coordinator takes no vote away before it knows the settings.
+    const keepsSeven = this.#reading !== null && replicas.driver.status(firstGroup).configuration.voters.length > 5;
+    return keepsSeven ? 7 : voterCountMax(replicas.map, this.#table.settings);
+  }
+
+  /** Some directory has chosen three parity fragments or more. */
+  get hasThreeParities(): boolean {
+    return this.#table.settings.some((setting) => setting !== "auto" && setting.m >= 3);
+  }
+
+  /** Begins to read the settings if they have changed. They do not matter below six nodes. */
+  refresh(): void {
+    const { replicas, logger } = this.#parts;
+    if (replicas.map === null || replicas.map.nodes.length < 6) return;
     const { state } = replicas.machine(firstGroup);
     const { number } = state.trees;
-    const count = voterCountMax(replicas.map, this.#table.settings);
-    if (number === this.#table.number) return count;
+    if (number === this.#table.number) return;
     this.#reading ??= treeTableOf(state)
       .then((trees) => void (this.#table = { number, settings: [...trees.values()].flatMap(({ storage }) => storage?.redundancy ?? []) }))
       .catch((reason: unknown) => logger.warn("reading the settings of directories failed", { reason: CfsError.from(reason).message }))
       .finally(() => (this.#reading = null));
-    // A new coordinator takes no vote away before it knows the settings.
-    const hasSeven = replicas.driver.status(firstGroup).configuration.voters.length > 5;
-    return hasSeven ? 7 : count;
   }
 
   async close(): Promise<void> {
