@@ -10,7 +10,7 @@ const directory = { ino: inodeNumber(5, 1), parent: 0, entryCount: 100 } as Inod
 
 function open(more: Partial<SpreadFilesParts["remote"]> = {}) {
   const remote = { placesRootFiles: true, placement: { shardCount: 4_096, isScattered: false }, ...more };
-  const files = new SpreadFiles({ remote, isShared: () => true, hasName: () => false });
+  const files = new SpreadFiles({ remote, isShared: () => true, wasSharedWithin: () => true, parentOf: () => 0 });
   let handle = 10;
   /** Without a size the file stays open. */
   const isSpread = (sizeBytes?: number): boolean => {

@@ -4,6 +4,7 @@
  *
  * Such a create is a transaction, and nobody knows yet how large the file will be. So the large
  * files that the mount has made earn the credit for the next ones. No server relies on the choice.
+ * A mount that writes a directory alone spreads nothing: it would only wait more.
  */
 import { inodeNumber } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
@@ -12,9 +13,10 @@ import type { Inode } from "@cfs/namespace";
 import type { Remote } from "../remote.ts";
 
 const largeBytes = 1 << 20;
-/** A mount that is alone hides no wait behind the work of others, so it pays more. */
 const inShared = { entriesMin: 8, priceBytes: 4 << 20 };
-const inOwn = { entriesMin: 256, priceBytes: 32 << 20 };
+/** Files that take long leave pauses between the creates. The others may also be gone by now. */
+const inTurns = { entriesMin: 256, priceBytes: 32 << 20 };
+const turnMsMax = 600_000;
 /** All ranks of a machine may create their files before the first one closes. */
 const creditBytesMax = 256 * inShared.priceBytes;
 /** A mount that has closed no new file yet takes so many open ones for a checkpoint. */
@@ -26,8 +28,10 @@ export interface SpreadFilesParts {
   readonly remote: Pick<Remote, "placesRootFiles" | "placement" | "dark">;
   /** Other mounts use the directory too. */
   readonly isShared: (directory: InodeNumber) => boolean;
-  /** As far as the cache knows. */
-  readonly hasName: (directory: InodeNumber, ino: InodeNumber) => boolean;
+  /** Another mount has taken the directory from this one, to change it. */
+  readonly wasSharedWithin: (directory: InodeNumber, spanMs: number) => boolean;
+  /** 0 if the cache does not know it. */
+  readonly parentOf: (ino: InodeNumber) => InodeNumber | 0;
 }
 
 export class SpreadFiles {
@@ -49,20 +53,27 @@ export class SpreadFiles {
 
   /** An inode number in the shard for the next file. Undefined: it stays with its directory. */
   choose(directory: Inode, name: Name, pid: number | undefined): InodeNumber | undefined {
-    const { remote, isShared, hasName } = this.#parts;
+    const { remote, isShared, wasSharedWithin } = this.#parts;
     this.#priceBytes = 0;
     if (remote.placesRootFiles !== true) return undefined;
     // `cp` opens its source first, and can share its data only inside one shard.
     const source = this.#source?.pid === pid ? this.#source?.ino : undefined;
-    if (source !== undefined && (this.#ifAway(source, directory) === undefined || hasName(directory.ino, source)))
+    if (source !== undefined && (this.#ifAway(source, directory) === undefined || this.#isNamedBeside(source, directory)))
       return this.#ifAway(source, directory);
     if (directory.entryCount < inShared.entriesMin || this.#creditBytes < inShared.priceBytes) return undefined;
-    const terms = isShared(directory.ino) ? inShared : inOwn;
+    const terms = isShared(directory.ino) ? inShared : inTurns;
     if (directory.entryCount < terms.entriesMin || this.#creditBytes < terms.priceBytes) return undefined;
-    if (this.#isGuessing && (terms === inOwn || this.#creators.size < guessFilesMin)) return undefined;
+    if (terms === inTurns && (this.#isGuessing || !wasSharedWithin(directory.ino, turnMsMax))) return undefined;
+    if (this.#isGuessing && this.#creators.size < guessFilesMin) return undefined;
     if (this.#round.length === 0) this.#beginRound(directory, name);
     this.#priceBytes = terms.priceBytes;
     return this.#ifAway(inodeNumber(1, this.#round[0] ?? 0), directory);
+  }
+
+  /** The file would lie in the shard of this directory, if it had stayed with its own. */
+  #isNamedBeside(ino: InodeNumber, directory: Inode): boolean {
+    const [parent, { shardCount }] = [this.#parts.parentOf(ino), this.#parts.remote.placement];
+    return parent !== 0 && shardOf(parent, shardCount) === shardOf(directory.ino, shardCount);
   }
 
   /** All nodes apply the entries of the first shard. */

@@ -64,6 +64,11 @@ export class LeaseHistory {
     return this.#isAhead(this.#latest(key, "contestedUntilMs"));
   }
 
+  wasContestedWithin(key: LeaseKey, spanMs: number): boolean {
+    const untilMs = this.#latest(key, "contestedUntilMs");
+    return untilMs > 0 && this.#isAhead(untilMs - contestedMs + spanMs);
+  }
+
   isWriter(key: LeaseKey): boolean {
     return this.#isAhead(this.#latest(key, "writerUntilMs"));
   }

@@ -215,6 +215,10 @@ export class Leases {
     return this.#history.isContested(ino);
   }
 
+  wasContestedWithin(ino: InodeNumber, spanMs: number): boolean {
+    return this.#history.wasContestedWithin(ino, spanMs);
+  }
+
   /** Other mounts have just used the inode beside this one. */
   contest(ino: InodeNumber): void {
     this.#history.contest(ino);

@@ -113,7 +113,8 @@ export class OpenFiles {
     this.#spread = new SpreadFiles({
       remote: parts.remote,
       isShared: (directory) => parts.leases.isShared(directory) || parts.leases.isContested(directory),
-      hasName: (directory, ino) => parts.state.peekInode(ino)?.parent === directory,
+      wasSharedWithin: (directory, spanMs) => parts.leases.wasContestedWithin(directory, spanMs),
+      parentOf: (ino) => parts.state.peekInode(ino)?.parent ?? 0,
     });
     this.#options = options;
     const { handOver } = parts;

@@ -52,6 +52,8 @@ test.each<[string, "the same" | "another", Publish]>([
   const { bed, shell, reader, shardAt, serverAt, dieAfter, exists } = await open();
   const [part, handle] = await bed.run(async (): Promise<[string, number]> => {
     for (const path of ["a", "a/b", "a/b/tmp"]) await shell.mkdir(path);
+    // A mount that is alone spreads nothing.
+    await reader.write("a/b/tmp/other", "");
     for (let at = 0; ; at++) {
       const path = `a/b/tmp/${at}`;
       const opened = await shell.open(path);

@@ -8,9 +8,9 @@ import { WaitBed } from "./wait-bed.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
-const [serverCount, shardCount] = [6, 24];
+const serverCount = 6;
 
-async function open(mountCount: number) {
+async function open(mountCount: number, shardCount = 24) {
   const bed = await WaitBed.open({ mountCount, serverCount, shardCount });
   const shellOf = (rank: number): PathShell => new PathShell(bed.kernel(rank).mounted.vfs);
   const shardAt = async (rank: number, path: string): Promise<number> => shardOf((await shellOf(rank).stat(path)).ino, shardCount);
@@ -33,15 +33,16 @@ async function open(mountCount: number) {
 }
 
 test.each([
-  [4, 40],
-  [8, 125],
-  [16, 25],
-])("%i mounts write %i large files each, and each server that leads shards gets some", async (mountCount, countEach) => {
-  const { bed, shellOf, shardAt, write } = await open(mountCount);
+  [4, 40, 24],
+  [8, 125, 256],
+  [16, 25, 24],
+])("%i mounts write %i large files each, in %i shards of all six servers", async (mountCount, countEach, shardCount) => {
+  const { bed, shellOf, shardAt, write } = await open(mountCount, shardCount);
   const shards = await write("", countEach, 4 << 20);
   const { owners } = bed.cluster.servers.engine!.shards.team;
   const counts = [...Map.groupBy(shards, (shard) => owners[shard]).values()].map(({ length }) => length);
-  expect(counts).toHaveLength(new Set(owners).size);
+  expect(counts).toHaveLength(serverCount);
+  expect(Math.min(...counts) / shards.length).toBeGreaterThan(0.04);
   expect(Math.max(...counts) / shards.length).toBeLessThan(0.45);
   await bed.run(async () => {
     // As `cp` does it, on another mount.
@@ -61,8 +62,33 @@ test("small files stay with their directory, also soon after large ones", async 
   expect((await write("c", 40, 100_000)).filter((shard) => shard !== home).length).toBeLessThanOrEqual(4 * 3);
 });
 
-test("a mount that is alone spreads only in a large directory", async () => {
+test("a mount that is alone spreads nothing, also in a large directory", async () => {
   const { write, home } = await open(1);
-  expect(new Set(await write("a", 256, 32 << 20))).toEqual(new Set([home]));
-  expect(new Set(await write("b", 20, 32 << 20)).size).toBe(16);
+  expect(new Set(await write("a", 300, 32 << 20))).toEqual(new Set([home]));
+});
+
+test("mounts that take slow turns spread their files, and a copy in the next directory shares the data", async () => {
+  const { bed, shellOf, shardAt } = await open(2);
+  const [{ sim }, shell] = [bed.cluster, shellOf(0)];
+  const make = async (rank: number, path: string): Promise<number> => {
+    await bed.kernel(rank).withFile(path, "w", (file) => file.write(32 << 20, Buffer.from("end")));
+    return shardAt(rank, path);
+  };
+  const home = await bed.run(async () => {
+    for (const path of ["job/run", "job/run/best"]) await shell.mkdir(path);
+    for (let at = 0; at < 256; at++) await make(0, `job/run/${at}`);
+    return shardAt(0, "job/run");
+  });
+  const shards: number[] = [];
+  for (let turn = 0; turn < 8; turn++) {
+    await sim.run(sim.nowUs + 15e6);
+    shards.push(await bed.run(() => make(turn % 2, `job/run/slow${turn}`)));
+  }
+  expect(shards.filter((shard) => shard !== home).length).toBeGreaterThanOrEqual(4);
+  await bed.run(async () => {
+    expect(await shardAt(0, "job/run/best")).toBe(home);
+    const { ino } = await shell.stat(`job/run/slow${shards.findLastIndex((shard) => shard !== home)}`);
+    const { handle } = await shell.vfs.open(ino, 0, superuser);
+    expect(await shell.vfs.copyRange(handle, 32 << 20, await shell.open("job/run/best/copy"), 0, 3, superuser)).toBe(3);
+  });
 });
