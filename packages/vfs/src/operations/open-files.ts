@@ -88,8 +88,8 @@ export class OpenFiles {
   readonly #remote: OpenFilesParts["remote"];
   readonly #uses: UseReports;
   readonly #spread: SpreadFiles;
-  /** The handles that began with an empty file, and its directory. A recall drops the hint. */
-  readonly #fillers: Map<number, InodeNumber | 0> = new Map();
+  /** By handle, as of its open. A recall drops the hint, and a stake does not bring it back. */
+  readonly #writers: Map<number, { readonly directory: InodeNumber | 0; readonly wasEmpty: boolean }> = new Map();
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors;
   #lastHandle = 0;
@@ -159,7 +159,7 @@ export class OpenFiles {
       }
       const file = this.#handleOf(inode, flags & ~openTruncate, caller);
       this.#spread.created(file.handle);
-      this.#fillers.set(file.handle, parent);
+      this.#writers.set(file.handle, { directory: parent, wasEmpty: true });
       return this.#created(inode, file);
     });
   }
@@ -191,8 +191,8 @@ export class OpenFiles {
 
   /** Of a writer. close(2) waits only for the flush, and not every caller sends one. */
   noteClose({ handle, ino }: FileHandle): void {
-    const directory = this.#fillers.get(handle);
-    this.#commands.order.closed(ino, this.#state.peekInode(ino)?.parent || (directory ?? 0), directory !== undefined);
+    const { directory = 0, wasEmpty = false } = this.#writers.get(handle) ?? {};
+    this.#commands.order.closed(ino, this.#state.peekInode(ino)?.parent || directory, wasEmpty);
   }
 
   /** Null when it was not open. */
@@ -200,7 +200,7 @@ export class OpenFiles {
     const file = this.files.close(handle);
     if (file === null) return null;
     if (canWrite(file)) this.noteClose(file);
-    this.#fillers.delete(handle);
+    this.#writers.delete(handle);
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
@@ -271,8 +271,8 @@ export class OpenFiles {
     this.#seals.judgeOpen(inode, flags);
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
-    if ((flags & openTruncate) !== 0 || inode.sizeBytes === 0)
-      this.#fillers.set(file.handle, this.#state.peekInode(inode.ino)?.parent ?? 0);
+    const wasEmpty = (flags & openTruncate) !== 0 || inode.sizeBytes === 0;
+    if (isWriting(flags)) this.#writers.set(file.handle, { directory: this.#state.peekInode(inode.ino)?.parent ?? 0, wasEmpty });
     if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
     else this.#spread.openedToRead(file.handle, inode, caller.pid);
     this.#uses.opened(inode);

@@ -47,10 +47,11 @@ async function open() {
 
 test.each<[string, "the same" | "another", Publish]>([
   ["a/b/tmp/DONE", "another", (shell) => shell.write("a/b/tmp/DONE", "")],
+  ["a/b/tmp/SHARED", "another", (shell) => shell.write("a/b/tmp/SHARED", "")],
   ["a/b/whole", "the same", (shell) => shell.rename("a/b/tmp", "a/b/whole")],
 ])("%s does not outlast a spread file on %s server", async (marker, server, publish) => {
   const { bed, shell, reader, shardAt, serverAt, dieAfter, exists } = await open();
-  const [part, handle] = await bed.run(async (): Promise<[string, number]> => {
+  const [part, created] = await bed.run(async (): Promise<[string, number]> => {
     for (const path of ["a", "a/b", "a/b/tmp"]) await shell.mkdir(path);
     // A mount that is alone spreads nothing.
     await reader.write("a/b/tmp/other", "");
@@ -63,13 +64,21 @@ test.each<[string, "the same" | "another", Publish]>([
       await shell.vfs.release(opened);
     }
   });
+  const sizeBytes = marker.endsWith("SHARED") ? 20_000 : 0;
+  // The file is not empty at this open, and the mount then writes it under a stake.
+  const handle = await bed.run(async () => {
+    if (sizeBytes === 0) return created;
+    await shell.change(part, { sizeBytes });
+    return shell.open(part);
+  });
   await dieAfter(part, async () => {
+    if (sizeBytes > 0) await reader.open(part).then(() => shell.write("a/b/tmp/other", ""));
     await shell.vfs.write(handle, 0, Buffer.alloc(9_000, 1), plain);
     await shell.vfs.flush(handle, "0".repeat(16));
     await publish(shell);
   });
   expect(await exists(marker)).toBe(false);
-  expect((await bed.run(() => reader.stat(part))).sizeBytes).toBe(0);
+  expect((await bed.run(() => reader.stat(part))).sizeBytes).toBe(sizeBytes);
 });
 
 test("a manifest that is renamed across shards does not outlast data in a third one", async () => {
