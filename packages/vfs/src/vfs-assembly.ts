@@ -43,6 +43,7 @@ import { quotasOf } from "./quotas/quota-remote.ts";
 import type { Remote } from "./remote.ts";
 import { StakedContent } from "./stakes/staked-content.ts";
 import { Stakes } from "./stakes/stakes.ts";
+import { WrittenPages } from "./stakes/written-pages.ts";
 import { inlinePrefetchOptions, leasePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type { Invalidation } from "./vfs.ts";
@@ -112,10 +113,10 @@ export abstract class VfsAssembly {
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
-    const forStakes = { stakes, remote, state, attempts, commands, runs, space, quotas, clock, invalidate: tell };
-    const staked = (this.staked = new StakedContent(forStakes, options));
+    const writtenPages = new WrittenPages({ clock, pool, invalidate: tell }, options);
+    const staked = (this.staked = new StakedContent({ stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages }));
     const content = new FileContent(
-      { ...parts, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, reader, state, commands, attempts, runs, staked, writtenPages, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });

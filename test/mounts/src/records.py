@@ -43,6 +43,13 @@ page = stripes()
 put(0, page, 100)
 check(files[-1], page, 200, "a page of a write is stale")
 
+# Some kernels keep a whole page locked during a write, if the file ends in it.
+stripes()
+page = len(model) // mmap.PAGESIZE * mmap.PAGESIZE
+put(RANKS - 1, page, mmap.PAGESIZE)
+put(0, page, 100)
+check(files[-1], page, 200, "the page at the old end is stale")
+
 direct = os.open(paths[0], os.O_RDONLY)
 page = stripes()
 check(direct, page, 200, "a read misses an open write")

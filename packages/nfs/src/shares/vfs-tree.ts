@@ -145,7 +145,7 @@ export class VfsTree implements FileTree {
   }
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
-    const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
+    const options = { killSetId: caller.uid !== 0, fromPageCache: false, needsLease: true, caller };
     return this.#whileWriting(id, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
   }
 

@@ -30,6 +30,7 @@ import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
+import type { WrittenPages } from "../stakes/written-pages.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf, setAttributesOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
@@ -47,6 +48,7 @@ export interface FileContentParts {
   readonly attempts: Attempts;
   readonly runs: WriteRuns;
   readonly staked: StakedContent;
+  readonly writtenPages: WrittenPages;
   readonly space: SpaceGate;
   readonly leases: Leases;
   readonly locks: FileLocks;
@@ -81,6 +83,7 @@ export class FileContent {
   readonly #attempts: Attempts;
   readonly #runs: WriteRuns;
   readonly #staked: StakedContent;
+  readonly #writtenPages: WrittenPages;
   readonly #space: SpaceGate;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
@@ -102,6 +105,7 @@ export class FileContent {
     this.#attempts = parts.attempts;
     this.#runs = parts.runs;
     this.#staked = parts.staked;
+    this.#writtenPages = parts.writtenPages;
     this.#space = parts.space;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
@@ -126,6 +130,8 @@ export class FileContent {
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
     const step = (): Awaitable<ReadResult> => this.#leases.runForPages(pages, () => this.#readAt(file, offsetBytes, lengthBytes, wait));
     if (wait?.isDirect !== true) file.hasCached = true;
+    const written = wait?.isDirect === true ? null : this.#writtenPages.whenReadable(pages);
+    if (written !== null) return written.then(() => this.#attempts.run(step));
     const collected = this.#attempts.gate === null ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
     return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
   }
@@ -211,11 +217,12 @@ export class FileContent {
           ? bytes.length
           : this.#writeAt(file, appends ? this.inodeOf(file.ino).sizeBytes : offsetBytes, bytes, options, space);
         isWritten = true;
-        return isStaked && options.fillsPages === true ? this.#staked.dropPages(file.ino, offsetBytes, count) : count;
+        return count;
       }),
     );
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
-    if (!isWritten) bytes = new Uint8Array(data);
+    if (!isWritten)
+      bytes = options.fillsPages === true ? this.#writtenPages.noteWaiting(pages, data, written as Promise<number>) : new Uint8Array(data);
     return written as Awaitable<number>;
   }
 

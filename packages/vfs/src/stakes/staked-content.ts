@@ -1,11 +1,9 @@
 /**
  * Writes and reads of a file on which this mount has no lease, because several mounts write it.
  *
- * Invariant: when such a call returns, the kernel has no page from it. So the end of a stake needs
- * nothing of the kernel, and a range need not be aligned.
+ * Invariant: the kernel has no page from such a call. So a range need not be aligned.
  */
-import { waitAtMost } from "@cfs/core";
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { fileSizeMax, touchShared } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -16,8 +14,9 @@ import type { WriteRuns } from "../commands/write-runs.ts";
 import type { FileHandle } from "../operations/handles.ts";
 import type { QuotaGate } from "../quotas/quota-gate.ts";
 import type { Remote } from "../remote.ts";
-import type { Awaitable, Invalidation, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
+import type { Awaitable, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import type { StakeQuestion, Stakes } from "./stakes.ts";
+import type { WrittenPages } from "./written-pages.ts";
 
 export interface StakedContentParts {
   readonly stakes: Stakes;
@@ -28,31 +27,28 @@ export interface StakedContentParts {
   readonly runs: WriteRuns;
   readonly space: SpaceGate;
   readonly quotas: QuotaGate;
-  readonly clock: Clock;
-  readonly invalidate: (what: Invalidation, done: () => void) => void;
+  readonly writtenPages: WrittenPages;
 }
 
-/** An earlier invalidation of the file may wait for the page that this write has locked. */
-const dropMsMax = 100;
 const plain = { type: "write", source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false, isShared: true } as const;
 
 export class StakedContent {
   readonly #parts: StakedContentParts;
-  readonly #pageBytes: number;
   #beforeRun = { ctimeSec: 0, ctimeNsec: 0 };
 
-  constructor(parts: StakedContentParts, { pageBytes }: { readonly pageBytes: number }) {
+  constructor(parts: StakedContentParts) {
     this.#parts = parts;
-    this.#pageBytes = pageBytes;
   }
 
   /** Inside a step, for a write that does not append. False if it needs the lease. */
   write(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, question: SpaceQuestion & StakeQuestion): boolean {
-    const { stakes, commands, runs, space, quotas } = this.#parts;
-    if (options.fromPageCache || file.guard !== undefined || offsetBytes + data.length > fileSizeMax) return false;
+    const { stakes, commands, runs, space, quotas, writtenPages } = this.#parts;
+    if (options.fromPageCache || options.needsLease === true || file.guard !== undefined || offsetBytes + data.length > fileSizeMax)
+      return false;
     const inode = stakes.cover(file, offsetBytes, data.length, question);
     if (inode === null) return false;
     const range = { ino: file.ino, offsetBytes, lengthBytes: data.length };
+    if (options.fillsPages === true) writtenPages.mustBeGone(range, question);
     space.check(data.length, question, range);
     const charge = quotas.checkContent(inode, data.length, { ...range, question });
     const command: Write = { ...plain, ...range, caller: options.caller ?? file.caller, time: commands.now() };
@@ -73,16 +69,6 @@ export class StakedContent {
     if (!stakes.mayLackWrites(ino)) return own;
     const others = stakes.collectAll(ino).then((isThere) => (isThere ? undefined : attempts.run(() => void state.inode(ino))));
     return Promise.all([own, others]).then(() => undefined);
-  }
-
-  /** After a write through the page cache. The kernel keeps only pages that it has filled whole. */
-  dropPages(ino: InodeNumber, writtenAt: number, writtenBytes: number): Awaitable<number> {
-    const { clock, invalidate } = this.#parts;
-    const offsetBytes = Math.ceil(writtenAt / this.#pageBytes) * this.#pageBytes;
-    const lengthBytes = Math.floor((writtenAt + writtenBytes) / this.#pageBytes) * this.#pageBytes - offsetBytes;
-    if (lengthBytes <= 0) return writtenBytes;
-    const dropped = new Promise<void>((resolve) => invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }, resolve));
-    return waitAtMost(clock, dropMsMax, dropped).then(() => writtenBytes);
   }
 
   /** Returns null, or resolves with null, if the read needs the lease. */

@@ -28,6 +28,8 @@ export interface StakesParts {
 export interface StakeQuestion {
   /** The write needs the lease. */
   isRefused?: boolean;
+  /** The kernel has dropped the pages that it has filled for the write. */
+  arePagesGone?: true;
 }
 
 interface Stake {

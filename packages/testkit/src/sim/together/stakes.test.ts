@@ -195,6 +195,43 @@ test("late writes that have joined runs do not conflict with each other", async 
   });
 });
 
+describe("the pages of a write", () => {
+  const at = 1 << 20;
+
+  /** From now on the kernel of mount 3 drops pages only after the result is called. */
+  async function stall(scene: Scene): Promise<() => void> {
+    const { vfs } = scene.bed.kernel(3).mounted;
+    const [tell, { promise, resolve }] = [vfs.onInvalidate, Promise.withResolvers<void>()];
+    await scene.write(3, 2 * at, 1);
+    vfs.onInvalidate = (what, done) => void promise.then(() => tell?.(what, done));
+    return resolve;
+  }
+
+  test("go before another mount overwrites them, however slow the kernel is", async () => {
+    const scene = await Scene.open(await WaitBed.open());
+    await scene.bed.run(async () => {
+      const resume = await stall(scene);
+      // It must return, because its own locks may be what the kernel waits for.
+      await scene.write(3, at, 8_192);
+      const checked = scene.write(1, at, 8_192).then(() => scene.check(3, at, 8_192));
+      await Promise.all([checked, scene.bed.kernel(3).caches.link.pass(2_000_000).then(resume)]);
+      expect(await scene.checkAll()).toBeUndefined();
+    });
+  });
+
+  test("do not come back with their old bytes while it waits", async () => {
+    const scene = await Scene.open(await WaitBed.open());
+    await scene.bed.run(async () => {
+      await stall(scene);
+      const writing = scene.write(3, at, 8_192);
+      await scene.bed.kernel(3).caches.link.pass(20_000);
+      scene.file(3).inode.dropPages(at, 4_096);
+      await Promise.all([scene.file(3).read(at, 4_096), writing]);
+      expect(await scene.check(3, at, 8_192)).toBeUndefined();
+    });
+  });
+});
+
 /** Each meets open writes of all mounts. The last two pages are of mount 3. */
 const meetings: Record<string, (scene: Scene, last: number) => Promise<unknown>> = {
   overwrite: async (scene, last) => {
