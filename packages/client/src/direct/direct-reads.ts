@@ -130,7 +130,7 @@ export class DirectReads implements DataReader {
   async #piecesOf(version: FileVersion, spans: readonly Span[]): Promise<(StoredPiece[] | null)[]> {
     const { remote } = this.#parts;
     const { offsetBytes: firstBytes, lengthBytes } = spans[0] as Span;
-    const stride = { strideBytes: (spans[1]?.offsetBytes ?? 0) - firstBytes, count: spans.length };
+    const stride = { strideBytes: (spans[1]?.offsetBytes ?? firstBytes + lengthBytes) - firstBytes, count: spans.length };
     const isEven =
       stride.strideBytes >= lengthBytes && spans.every(({ offsetBytes }, at) => offsetBytes === firstBytes + at * stride.strideBytes);
     const own = isEven && remote.sharesWork ? await remote.fetchPlan(version.ino, firstBytes, lengthBytes, stride).catch(() => []) : [];

@@ -30,7 +30,7 @@ test.each([exact, inPages])("two readers get their records ahead, and all memory
   const { release, fetch, ahead, isAhead } = bed();
   let count = 0;
   for (let at = 0; at < 100; at++) for (const reader of [0, 1]) count += Number(await isAhead(reader, spanOf(100 * reader + at)));
-  expect(count).toBe(2 * 92);
+  expect(count).toBe(2 * (spanOf === exact ? 97 : 92));
   ahead.close();
   await vi.waitFor(() => expect(release).toHaveBeenCalledTimes(fetch.mock.calls.length));
 });

@@ -55,6 +55,8 @@ interface Stride {
 
 const readersMax = 64;
 const readsMin = 8;
+/** The fourth read would fetch the plan of its window, with the records of all writers. */
+const exactReadsMin = 3;
 /** Rounding moves a read by up to a page, and its forecast by as much again. */
 const slackBytes = 8192;
 const batchBytesMax = 4 << 20;
@@ -88,7 +90,7 @@ export class StrideAhead {
     stride.isExact &&= span.lengthBytes === stride.first.lengthBytes && (index === 1 || strideBytes === stride.strideBytes);
     stride.strideBytes = strideBytes;
     const taken = this.#take(stride, index, span);
-    if (stride.readCount >= readsMin && stride.batches.length < 2) this.#fetch(reader, stride, span);
+    if (stride.readCount >= (stride.isExact ? exactReadsMin : readsMin) && stride.batches.length < 2) this.#fetch(reader, stride, span);
     return taken;
   }
 
@@ -126,7 +128,7 @@ export class StrideAhead {
     });
   }
 
-  /** A stride reaches only as far ahead as it has held, so at most half is fetched in vain. */
+  /** A stride reaches as far ahead as it has held, and an exact one four times as far. */
   #fetch(reader: number, stride: Stride, read: Span): void {
     const { version, batches, readCount, strideBytes, isExact } = stride;
     const [last, marginBytes] = [batches.at(-1), isExact ? 0 : slackBytes];
@@ -134,7 +136,7 @@ export class StrideAhead {
     const lengthBytes = read.lengthBytes + 2 * marginBytes;
     const length = Math.min(
       batchSpansMax,
-      readCount >>> 1,
+      isExact ? 2 * readCount : readCount >>> 1,
       Math.floor(Math.min(batchBytesMax, heldBytesMax - this.#heldBytes) / lengthBytes),
     );
     const spans = Array.from({ length }, (_, at): Span => {

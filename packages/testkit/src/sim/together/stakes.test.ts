@@ -112,7 +112,8 @@ describe.each([4, 16])("%i mounts", (mountCount) => {
     expect(write.recalls).toBeLessThanOrEqual(0.05);
     expect(write.sent["command"] ?? 0).toBeLessThan(0.2);
     expect(read.sent["read"] ?? 0).toBeLessThan(0.25);
-    expect(read.roundTrips).toBeLessThan(0.25);
+    expect(read.roundTrips).toBeLessThan(0.15);
+    expect(read.sent["plan"]).toBeLessThan(0.07);
   });
 });
 
