@@ -54,7 +54,7 @@ export interface Packable {
 const batchGroups = 8;
 const batchesMax = 3;
 /** Each of many writers fills its group slowly, and together they would flood the log. */
-const sharedLazyMs = 250;
+const sharedLazyMs = 1_000;
 
 export class PackedWrites {
   readonly #parts: OutgoingFramesParts;

@@ -289,7 +289,8 @@ export class CommandRunner {
     const plain = command.type === "reap" && this.#isFreeing ? "freeing" : "none";
     const burden = payload === null ? (shards === null ? plain : "crossing") : "payload";
     const afterSeq = this.order.next(command, this.#home, shards, basis);
-    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
+    const stakedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, stakedIno);
     this.#uses.note(seq, this.#home, this.#home);
     const parts = payload?.parts ?? noPayload;
     this.#remote.submit(seq, command, parts, payload?.release ?? null, shards !== null, payload?.buffer, basis, afterSeq);

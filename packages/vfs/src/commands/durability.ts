@@ -26,6 +26,11 @@ const commandWireBytes = 128;
 /** Chains can break up. With this weight, the smallest send window has 128 of their commands. */
 const chainedWindowBytes = 2048;
 
+/** Writes under stakes leave in groups of up to so many bytes, and each becomes durable at once. */
+const groupBytes = 2 << 20;
+/** Smaller groups pass the log. That would slow the servers, and shrink the window again. */
+const stakedWindowBytesMin = 1 << 20;
+
 /** What slows a command: a payload, several shards (also in a chain), or extents to free. */
 export type Burden = "none" | "payload" | "crossing" | "chained" | "freeing";
 
@@ -54,6 +59,8 @@ interface Submitted {
   readonly memoryBytes: number;
   spaceBytes: number;
   readonly burden: Burden;
+  /** The file of a write under a stake; else 0. */
+  readonly stakedIno: number;
 }
 
 export interface DurabilityOptions {
@@ -80,6 +87,8 @@ export class Durability {
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
+  /** Of the last commands in a row that write one file under stakes. */
+  #stakedBytes = 0;
   #durableWaiters: Fifo<Waiter> = new Fifo();
   /** They wait only for parked commands. */
   #parkedWaiters: Waiter[] = [];
@@ -148,7 +157,7 @@ export class Durability {
       return false;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
-      this.#windowBytes <= (this.#window?.amount ?? Infinity) &&
+      this.#windowBytes <= this.#windowBytesMax &&
       none + freeing <= countsMax.none &&
       freeing <= (this.#freeingWindow?.amount ?? Infinity) &&
       payload <= this.#writeCountMax &&
@@ -165,22 +174,29 @@ export class Durability {
     return this.#wireBytes + this.#counts.chained * chainedWindowBytes;
   }
 
+  get #windowBytesMax(): number {
+    return Math.max(this.#window?.amount ?? Infinity, this.#stakedBytes > 0 ? stakedWindowBytesMin : 0);
+  }
+
   /** A chain is on its way, or the last command needs several shards and is not durable yet. */
   get isCrossing(): boolean {
     return this.#counts.chained > 0 || (this.#last?.burden === "crossing" && this.#durableSeq < this.#lastSeq);
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none"): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", stakedIno = 0): number {
     const seq = ++this.#lastSeq;
     if (!isAtime) this.#changeSeq = seq;
-    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden };
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, stakedIno };
     this.#counts[burden]++;
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
+    this.#stakedBytes = stakedIno === 0 ? 0 : memoryBytes + (this.#last?.stakedIno === stakedIno ? this.#stakedBytes : 0);
     this.#last = item;
-    this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0);
+    // The first writes of a group wait for the others, and so prove no rate.
+    if (stakedIno === 0 || this.#windowBytes > Math.min(groupBytes, this.#windowBytesMax))
+      this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0);
     if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
     return seq;
   }
@@ -216,8 +232,13 @@ export class Durability {
 
   /** Resolves when the memory of what is on its way is inside the budget again. */
   whenRoom(): Promise<void> {
-    this.onWait?.();
+    this.#hurryForRoom();
     return new Promise((resolve, reject) => this.#roomWaiters.push({ seq: this.#lastSeq, resolve, reject }));
+  }
+
+  /** Full groups leave by themselves. A hurry would send the rest through the log. */
+  #hurryForRoom(): void {
+    if (Math.min(this.#stakedBytes, this.#windowBytes) <= 2 * groupBytes) this.onWait?.();
   }
 
   progress(progress: Progress): void {
@@ -247,6 +268,7 @@ export class Durability {
       this.#release(waiter);
     }
     this.#releaseRoomWaiters();
+    if (this.#roomWaiters.length > 0 && this.#stakedBytes > 0) this.#hurryForRoom();
   }
 
   /** Goes on with the numbers of a mount that was killed. */

@@ -1,5 +1,6 @@
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
+import { Durability } from "./durability.ts";
 import { SendWindow } from "./send-window.ts";
 
 /** Keeps the window full for some round trips on a link of this rate, and returns it in seconds. */
@@ -24,6 +25,29 @@ test("a fast link is open after three round trips, and one that has become slow 
   backlogOn(window, clock, 1e9, 3);
   expect(window.amount).toBeGreaterThanOrEqual(64 << 20);
   expect(backlogOn(window, clock, 2e6, 1)).toBeCloseTo(1, 1);
+});
+
+/** Fills the window with staked writes, which become durable together. Returns a word per round. */
+async function stakedRounds(fileCount: number, ...roundsMs: number[]): Promise<string[]> {
+  const [clock, rounds] = [new ManualClock(), [] as string[]];
+  const durability = new Durability({ memoryBytesMax: 64 << 20, window: new SendWindow(clock) });
+  for (const roundMs of roundsMs) {
+    while (durability.hasRoom) durability.submit(64 << 10, 47_008, false, "payload", 1 + (durability.lastSeq % fileCount));
+    let round = `${durability.memoryBytes >> 20} MiB`;
+    durability.onWait = () => void (round += ", hurried");
+    const room = durability.whenRoom();
+    clock.advance(roundMs);
+    durability.progress({ durableSeq: durability.lastSeq, availableBytes: 2 ** 40 });
+    await room;
+    rounds.push(round);
+  }
+  return rounds;
+}
+
+test("staked writes open the window, and always have room for a segment", async () => {
+  expect(await stakedRounds(1, 50, 20_000, 50)).toEqual(["2 MiB, hurried", "8 MiB", "1 MiB, hurried"]);
+  // Each file may have a group that is not full.
+  expect(await stakedRounds(8, 50, 50)).toEqual(["2 MiB, hurried", "8 MiB, hurried"]);
 });
 
 test("a quick small command proves no fast link, and a pause forgets one", () => {

@@ -37,7 +37,7 @@ export class WrittenPages {
     this.#pageBytes = pageBytes;
   }
 
-  /** Inside a step, before its first change. The kernel keeps only pages that it has filled whole. */
+  /** Inside a step, before its first change. The kernel keeps only whole pages. */
   mustBeGone(written: Omit<Pages, "kind">, question: StakeQuestion): void {
     const { clock, invalidate } = this.#parts;
     const offsetBytes = Math.ceil(written.offsetBytes / this.#pageBytes) * this.#pageBytes;
