@@ -223,7 +223,7 @@ export class FileContent {
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
     if (!isWritten)
       bytes = options.fillsPages === true ? this.#writtenPages.noteWaiting(pages, data, written as Promise<number>) : new Uint8Array(data);
-    return written as Awaitable<number>;
+    return written;
   }
 
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {
