@@ -102,6 +102,10 @@ export class Core {
   areAppendsDue = false;
   /** See `Raft.favour`. */
   favoured: readonly NodeId[] | null = null;
+  favourTicks = 1;
+  favourElapsed = 0;
+  /** Where the log ended with the last favour. The next one holds back only later entries. */
+  unfavouredIndex = 0;
   /** Some read waits for a round to begin. */
   isRoundDue = false;
 

@@ -216,12 +216,14 @@ export class Raft {
   }
 
   /**
-   * Until the next tick, only these followers get each new entry at once. The others get many in
-   * one append, and no append carries only the news of a commit. Null ends that now. It only delays
-   * messages, so it is always safe. A commit waits for the tick unless these complete a quorum.
+   * For so many ticks, only these followers get each new entry at once. The others get many in one
+   * append, and no append carries only the news of a commit. Null ends that now, and no later call
+   * prolongs it. It only delays messages, so it is always safe. A commit waits for its end unless
+   * these complete a quorum.
    */
-  favour(nodes: readonly NodeId[] | null): void {
-    favour(this.#core, nodes);
+  favour(nodes: readonly NodeId[] | null, ticks = 1): void {
+    assert(ticks >= 1, "a favour lasts until a tick");
+    favour(this.#core, nodes, ticks);
   }
 
   /** Parts of snapshots or compacted entries that were not there before can be read now. */
@@ -284,7 +286,7 @@ function refused(core: Core, reason: ProposeRefusal): ProposeResult {
 }
 
 function tickLeader(core: Core, stretch: number): void {
-  favour(core, null);
+  if (++core.favourElapsed >= core.favourTicks) favour(core, null);
   tickStreams(core);
   tickTransfer(core, stretch);
   core.electionElapsed++;

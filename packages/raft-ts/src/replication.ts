@@ -19,12 +19,17 @@ import { beginSnapshot, sendChunks } from "./snapshot.ts";
 import { continueTransfer } from "./transfer.ts";
 
 const nothing: readonly Entry[] = Object.freeze([]);
-/** A follower that is not favoured gets its append when it lacks so many entries. */
+/** A follower that is not favoured may lack so many entries for each tick of the favour. */
 const gatheredEntriesMax = 32;
 
 /** Leader: decides who gets appends at once; null stands for all. */
-export function favour(core: Core, nodes: readonly NodeId[] | null): void {
-  if (core.isLeader && core.favoured !== null && nodes !== core.favoured) core.areAppendsDue = true;
+export function favour(core: Core, nodes: readonly NodeId[] | null, ticks = 1): void {
+  if (core.isLeader && core.favoured !== null && nodes !== core.favoured) {
+    core.areAppendsDue = true;
+    if (nodes === null) core.unfavouredIndex = core.log.lastIndex;
+  }
+  if (core.favoured === null) core.favourElapsed = 0;
+  core.favourTicks = core.favoured === null ? ticks : Math.min(ticks, core.favourTicks);
   core.favoured = nodes;
 }
 
@@ -52,10 +57,12 @@ export function sendAppends(core: Core): void {
 }
 
 function isOwed(core: Core, progress: Progress): boolean {
+  const favoured = progress.state === "replicate" ? core.favoured : null;
+  if (favoured?.includes(progress.node) === false && !progress.isPaused && progress.next > core.unfavouredIndex)
+    return core.log.lastIndex + 1 - progress.next >= gatheredEntriesMax * core.favourTicks;
   if (progress.mustProbe) return true;
   if (progress.isPaused) return false;
-  if (core.favoured !== null && progress.state === "replicate")
-    return core.log.lastIndex + 1 - progress.next >= (core.favoured.includes(progress.node) ? 1 : gatheredEntriesMax);
+  if (favoured !== null) return progress.next <= core.log.lastIndex;
   return progress.next <= core.log.lastIndex || (progress.state === "replicate" && progress.commitSent < core.log.commit);
 }
 
@@ -129,11 +136,17 @@ export function handleAppend(core: Core, message: AppendMessage): void {
   core.send(reply(core, message.from, rules.acknowledgedIndex(lastMatching, log.lastIndex)));
 }
 
+/** An answer cannot make anything due for this follower, except by a commit. */
+function hasAll(core: Core, progress: Progress): boolean {
+  return core.favoured !== null && progress.state === "replicate" && !progress.mustProbe && progress.next > core.log.lastIndex;
+}
+
 export function handleAppendReply(core: Core, message: AppendReplyMessage): void {
   const progress = core.progress.get(message.from);
   if (!core.isLeader || progress === undefined) return;
   progress.isActive = true;
-  core.areAppendsDue = true;
+  // The first answer to an entry commits nothing, and should not cost the host a Ready.
+  core.areAppendsDue ||= message.rejected || !hasAll(core, progress);
   if (message.rejected) {
     const { hintIndex, hintTerm } = message;
     const hint = hintTerm > 0 ? core.log.lastIndexUpTo(hintIndex, hintTerm) : hintIndex;
