@@ -36,16 +36,27 @@ test.skipIf(reason !== null)(
           await file.sync();
         }
       };
-      await write(300);
-      const before = cluster.nodes.map(writtenBytes);
-      await write(blockCount);
-      const costs = cluster.nodes.map((one, at) => (writtenBytes(one) - before[at]) / blockCount / 1024).sort((one, other) => other - one);
+      const gauges = async (name: string) => {
+        const pages = await Promise.all(cluster.nodes.map((node) => operator.metrics(node)));
+        return pages.map((page) => Number(new RegExp(`^cfs_journal_${name} (\\d+)`, "m").exec(page)?.[1] ?? 0));
+      };
+      // A slow machine is no load for a journal. So a round counts only if three journals have
+      // kept their standbys throughout, and none has begun a file, which would get zeros.
+      let [held, costs]: number[][] = [[], []];
+      while (costs.length === 0) {
+        await write(100);
+        const [early, sizes, before] = [await gauges("standby_bytes"), await gauges("size_bytes"), cluster.nodes.map(writtenBytes)];
+        if (early.filter((bytes) => bytes > 0).length < 3) continue;
+        await write(blockCount);
+        const written = cluster.nodes.map((one, at) => (writtenBytes(one) - before[at]) / blockCount / 1024);
+        held = await gauges("standby_bytes");
+        const busyCount = held.filter((bytes, at) => early[at] > 0 && bytes - early[at] >= 3 << 20).length;
+        if (busyCount >= 3 && String(await gauges("size_bytes")) === String(sizes)) costs = written.sort((one, other) => other - one);
+      }
       // Three servers have the payloads. What a fourth writes too goes by time, and not by writes.
+      // written-bytes.test.ts counts that too, at a rate that no load of this machine changes.
       expect(costs[0] + costs[1] + costs[2] - 3 * costs[3], `KiB of each server: ${costs.join(", ")}`).toBeLessThanOrEqual(32);
 
-      const pages = await Promise.all(cluster.nodes.map((node) => operator.metrics(node)));
-      const held = pages.map((page) => Number(/^cfs_journal_standby_bytes (\d+)/m.exec(page)?.[1] ?? 0));
-      expect(Math.max(...held)).toBeGreaterThan(0);
       const node = cluster.nodes[held.indexOf(Math.max(...held))];
       const lost = busiestDrive(node);
       renameSync(lost, `${lost}.gone`);

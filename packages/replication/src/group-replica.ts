@@ -8,6 +8,7 @@
 import { assert, CfsError } from "@cfs/core";
 import { emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
 import type { Entry, HardState, LogPosition, Raft, Ready, SnapshotMeta, SoftState } from "raft-ts";
+import { AppendPace } from "./append-pace.ts";
 import type { ReaderQueue } from "./backlog/backlog-reader.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { CatchUpCounts } from "./catch-up.ts";
@@ -71,6 +72,7 @@ export class GroupReplica<Result> {
   readonly self: number;
   readonly raft: Raft;
   readonly desk: PayloadDesk;
+  readonly pace: AppendPace;
   readonly catchUp: CatchUp<Result>;
   readonly waiters: Waiters<Result>;
   readonly deferred: BatchFollower | undefined;
@@ -87,8 +89,6 @@ export class GroupReplica<Result> {
   isActivating = false;
   readonly #compaction: LogCompaction;
   #idleTicks = 0;
-  /** All followers hear at once of the entries up to here, and of their commit. */
-  #urgentIndex = 0;
   /** The log has them already, though Raft has yet to hand them out. */
   #adopted: readonly Entry[] = [];
   /** What is being staged, written, applied or activated, in its order. */
@@ -114,6 +114,7 @@ export class GroupReplica<Result> {
       onLeaving: (index) => this.catchUp.keep(index),
       wake: () => parts.wake(this),
     });
+    this.pace = new AppendPace(this, parts.options);
     this.waiters = new Waiters(parts.rules, parts.options.readTicks);
     const lateBytes = group === parts.options.wakefulGroup ? Infinity : parts.options.skipBytes / 32;
     this.desk = new PayloadDesk(
@@ -150,6 +151,7 @@ export class GroupReplica<Result> {
 
   #share(make: () => StateBatch | null): void {
     if (this.isClosed || this.#soft.role !== "leader") return;
+    this.pace.unsharedBytes = 0;
     const { progress, firstIndex } = this.raft.status();
     const followers = progress.filter(({ state, next }) => state === "replicate" && next >= firstIndex);
     const batch = followers.length === 0 ? null : make();
@@ -209,15 +211,6 @@ export class GroupReplica<Result> {
     for (const { index } of entries) this.#compaction.payloadBytes += this.#entries.payloads.get(index)?.sizeBytes ?? 0;
   }
 
-  /** An entry was proposed. With `mayWait`, Raft builds appends only for those that a commit needs. */
-  paceAppends(index: number, sizeBytes: number, mayWait: boolean): void {
-    const { appendWaitMs, skipBytes, wakefulGroup } = this.#parts.options;
-    if (!mayWait) this.#urgentIndex = index;
-    // Longer commands reach the spare voters with their batch, so that these can skip them.
-    const isShort = sizeBytes < (this.group === wakefulGroup ? skipBytes / 8 : skipBytes / 128);
-    this.raft.favour(appendWaitMs > 0 && isShort && this.#urgentIndex <= this.#appliedIndex ? this.desk.quorum : null);
-  }
-
   isPayloadInUse(index: number): boolean {
     return this.isClosed || this.#machine.isPayloadInUse(index);
   }
@@ -252,6 +245,7 @@ export class GroupReplica<Result> {
     const isUp = (replica: number): boolean => this.#parts.ranks.isUp(this.#parts.driver.placement.peerOf(this.group, replica));
     const isIdle = this.desk.nearBytes > 0 && this.underWay.length === 0 && this.raft.status().lastIndex === this.#entries.lastIndex;
     this.desk.tick(this.#soft.leader, isIdle);
+    this.pace.tick();
     this.#idleTicks++;
     const { quiesceTicks, wakefulGroup } = this.#parts.options;
     if (

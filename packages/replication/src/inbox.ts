@@ -45,6 +45,8 @@ export class Inbox<Result> {
         else raft.step(this.#isLastWords(from, message) ? { ...message, quiesce: false } : message);
         if (message.type === "appendReply" && item.held > 0 && this.#isFromOwnTerm(replica, message.term))
           desk.heldBy(message.from, item.held);
+        // A group with waiters is awake, and an answer that changes nothing needs no turn.
+        if (message.type === "appendReply" && raft.isLeader && !replica.waiters.isEmpty && !raft.hasReady) return;
         return this.#parts.wake(replica, message.type === "heartbeat" || message.type === "heartbeatReply");
       }
       case "payloads":

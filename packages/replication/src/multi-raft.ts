@@ -230,7 +230,7 @@ export class MultiRaft<Result> {
       const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
       this.#turns.noteProposal(replica);
-      replica.paceAppends(result.index, command.length, options.isPlain === true || this.#isSpare(replica));
+      replica.pace.proposed(result.index, command.length, sizeBytes, options.isPlain === true || this.#isSpare(replica));
       return this.#proposed(replica, result, command.length + sizeBytes);
     });
   }
@@ -255,7 +255,7 @@ export class MultiRaft<Result> {
     return interruptible(options, () => {
       const replica = this.#ready(group);
       const result = taken(group, replica.raft.proposeConfiguration(change));
-      replica.paceAppends(result.index, 0, false);
+      replica.pace.proposed(result.index, 0, 0, false);
       return this.#proposed(replica, result);
     });
   }

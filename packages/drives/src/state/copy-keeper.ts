@@ -20,7 +20,7 @@ import type { StateCopies } from "./state-copies.ts";
 
 export interface CopyKeeperParts {
   readonly log: Pick<FileGroupLog, "place" | "permitOneCopy" | "files" | "totalBytes" | "durableIndex">;
-  readonly store: Pick<MirroredKv, "directories" | "prefer">;
+  readonly store: Pick<MirroredKv, "directories" | "prefer" | "isPatient">;
   readonly stateCopies: StateCopies;
   /** The drives in service. */
   readonly open: readonly Drive[];
@@ -75,9 +75,11 @@ export class CopyKeeper {
 
   /** Takes the next step, unless one is under way. An older coordinator asks for no copies. */
   async follow(request: ReportRequest): Promise<void> {
-    const { log, open, isWell } = this.#parts;
+    const { log, store, open, isWell } = this.#parts;
     const isSteady = request.leavingIds.length === 0 && open.every(({ driveId }) => isWell(driveId));
-    await Promise.all([log.permitOneCopy(request.permitsOneCopy && isSteady), this.#step(request)]);
+    const isPermitted = request.permitsOneCopy && isSteady;
+    store.isPatient = isPermitted;
+    await Promise.all([log.permitOneCopy(isPermitted), this.#step(request)]);
   }
 
   async #step(request: ReportRequest): Promise<void> {

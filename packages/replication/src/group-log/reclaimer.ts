@@ -57,6 +57,7 @@ export class Reclaimer {
   /** The search for a thin file goes on behind this one. */
   #searchedFileId = 0;
   #askedAtBytes = 0;
+  #lastCallFileId = 0;
   movedBytes = 0;
   reclaimedFiles = 0;
 
@@ -81,7 +82,10 @@ export class Reclaimer {
     const { journal } = this.#parts;
     const { frameBytes } = journal.statistics;
     const isWaiting = journal.oldStandbyIds.length > 0;
-    if (isWaiting && frameBytes < this.#askedAtBytes + this.#options.fileBytes / 8) return false;
+    // After a load the log does not grow any more.
+    const isLastCall = isWaiting && !journal.isLoaded && this.#lastCallFileId !== journal.space.currentFileId;
+    if (isLastCall) [this.#lastCallFileId, this.#refusedAtBytes] = [journal.space.currentFileId, -1];
+    else if (isWaiting && frameBytes < this.#askedAtBytes + this.#options.fileBytes / 8) return false;
     this.#askedAtBytes = frameBytes;
     return isWaiting;
   }

@@ -159,6 +159,14 @@ export class RecordSink {
   }
 }
 
+/** A node that forgets a term or a vote can elect two leaders. */
+export function hasVote(updates: readonly GroupUpdate[], groups: ReadonlyMap<number, GroupEntries>): boolean {
+  return updates.some(({ group, hardState }) => {
+    const held = groups.get(group)?.hardState;
+    return hardState !== null && (hardState.term !== held?.term || hardState.vote !== held.vote);
+  });
+}
+
 /** A snapshot that was overtaken while its append waited says nothing new. */
 export function isNews({ snapshot }: GroupUpdate, held: GroupEntries | undefined): boolean {
   return snapshot !== null && (snapshot.how === "installed" || snapshot.meta.index > (held?.snapshot.index ?? -1));

@@ -39,6 +39,7 @@ export interface FilesListener {
   whenWritten(file: LogFile): Promise<void>;
   /** Native code must not write to a file whose copies change. */
   recall(): void;
+  rollIfIdle(): boolean;
   /** No copy can be made or is left. */
   onBroken(reason: Error): void;
   /** `isAsked`: the owner of the log said so, for reasons of its own. */
@@ -81,7 +82,7 @@ export class JournalFiles {
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
     this.recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
-    this.standbys = new JournalStandbys(parts, settings, this, tail);
+    this.standbys = new JournalStandbys(parts, settings, this, tail, () => listener.rollIfIdle());
   }
 
   /** What the file gets may be acknowledged. */
@@ -139,8 +140,11 @@ export class JournalFiles {
    * ready.
    */
   rollInHaste(): LogFile {
-    const haveSpare = this.drives.states.filter((state) => state.isHealthy && state.spares.length > 0).length;
-    return this.#roll(this.#begin(haveSpare >= this.wantedCopies ? this.#settings.fileBytes : this.#hastyBytes));
+    return this.#roll(this.#begin(this.hasSpares ? this.#settings.fileBytes : this.#hastyBytes));
+  }
+
+  get hasSpares(): boolean {
+    return this.drives.states.filter((state) => state.isHealthy && state.spares.length > 0).length >= this.wantedCopies;
   }
 
   get #hastyBytes(): number {
@@ -163,9 +167,7 @@ export class JournalFiles {
     if (this.#isUnfilled(this.#current) && this.#next !== null && this.isNextReady) this.#listener.onReady(this.#next);
   }
 
-  /**
-   * The file that follows, which may still be in the making; and begins to make the one after it.
-   */
+  /** The file that follows, which may still be in the making. The one after it is begun. */
   roll(): LogFile {
     return this.#roll(this.#next ?? this.#begin());
   }

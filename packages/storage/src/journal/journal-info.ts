@@ -1,7 +1,6 @@
 /** What a journal reports about itself. */
 import type { DriveState } from "./journal-drives.ts";
 import type { FileCounts } from "./journal-file.ts";
-import type { WriterCounts } from "./journal-writer.ts";
 
 export interface JournalFileInfo {
   readonly fileId: number;
@@ -46,4 +45,20 @@ export interface JournalStatistics extends Readonly<WriterCounts>, Readonly<File
   readonly totalBytes: number;
   readonly cacheHitCount: number;
   readonly driveReadCount: number;
+}
+
+/** Where a record lies. */
+export interface RecordPlace {
+  readonly index: number;
+  readonly fileId: number;
+  readonly recordOffsetBytes: number;
+}
+
+export interface WriterCounts {
+  appendCount: number;
+  /** The records among them that native code has acknowledged. */
+  nativeCount: number;
+  frameCount: number;
+  frameBytes: number;
+  stallCount: number;
 }

@@ -19,6 +19,9 @@ import { isPreferred } from "./journal-plan.ts";
 import type { JournalTail } from "./journal-tail.ts";
 
 export const loadPeriodMs: number = 5_000;
+const [burstMs, burstFramesMin] = [500, 32];
+/** Standbys that lack a smaller share of a file are filled when the load ends. */
+const leftShareMin = 1 / 16;
 
 /** What the standbys of a file lack. */
 interface Arrears {
@@ -32,19 +35,24 @@ export class JournalStandbys {
   readonly #settings: JournalSettings;
   readonly #files: JournalFiles;
   readonly #tail: JournalTail;
+  readonly #rollIfIdle: () => boolean;
   readonly #arrears: Map<LogFile, Arrears> = new Map();
   /** Fresh memory would cost two page faults for each small commit. */
   #freeSlabs: Buffer[] = [];
   #usedBytes = 0;
   #frameCount = 0;
+  #burst = { endMs: 0, frameCount: 0 };
   #isLoaded = false;
   /** A file that has run out of memory, or has met a fault, does not try again under this load. */
   #triedFileId = 0;
   #cancelLook: (() => void) | null = null;
   /** The cluster can afford to lose this journal with one drive. */
   isPermitted = false;
+  /** For now they get each frame too, behind a gap. A start takes each record from any copy. */
+  areWritten = false;
 
-  constructor(parts: JournalParts, settings: JournalSettings, files: JournalFiles, tail: JournalTail) {
+  constructor(parts: JournalParts, settings: JournalSettings, files: JournalFiles, tail: JournalTail, rollIfIdle: () => boolean) {
+    this.#rollIfIdle = rollIfIdle;
     this.#parts = parts;
     this.#settings = settings;
     this.#files = files;
@@ -58,6 +66,15 @@ export class JournalStandbys {
 
   get usedBytes(): number {
     return this.#usedBytes;
+  }
+
+  get isLoaded(): boolean {
+    return this.#isLoaded;
+  }
+
+  /** The copies that get the next frame. */
+  targetsOf({ copies, standbys }: LogFile): FileCopy[] {
+    return this.areWritten ? [...copies, ...standbys] : copies;
   }
 
   has(file: LogFile): boolean {
@@ -81,10 +98,21 @@ export class JournalStandbys {
 
   readonly #look = (): void => {
     // A load near the limit must not fill the standbys again and again.
-    if (!this.#isLoaded || 4 * this.#frameCount < this.#settings.busyFramesMin) return this.#endLoad();
+    const isQuiet = 4 * this.#frameCount < this.#settings.busyFramesMin;
+    if (!this.#isLoaded || (isQuiet && !this.#leaveFile())) return this.#endLoad();
+    this.#isLoaded = !isQuiet;
     this.#frameCount = 0;
     this.#cancelLook = this.#parts.clock.after(loadPeriodMs, this.#look);
   };
+
+  /**
+   * A fill would write all that the load has saved. The owner gets one more period to let the file
+   * go instead. That must not cost the zeros of a new file.
+   */
+  #leaveFile(): boolean {
+    const files = this.#files;
+    return this.#usedBytes >= this.#settings.fileBytes * leftShareMin && files.hasSpares && files.isNextReady && this.#rollIfIdle();
+  }
 
   /** So many frames have gone to the file. The tail still has them. */
   sent(file: LogFile, frameCount: number): void {
@@ -92,8 +120,16 @@ export class JournalStandbys {
     if (arrears !== undefined) this.#keep(file, arrears);
     if (!this.isPermitted || file.header.members.length === 1) return;
     this.#frameCount += frameCount;
-    this.#isLoaded ||= this.#frameCount >= this.#settings.busyFramesMin;
+    this.#isLoaded ||= this.#frameCount >= this.#settings.busyFramesMin || this.#isBurst(frameCount);
     this.#cancelLook ??= this.#parts.clock.after(loadPeriodMs, this.#look);
+  }
+
+  /** Each frame before the load is known costs all copies. */
+  #isBurst(frameCount: number): boolean {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs >= this.#burst.endMs) this.#burst = { endMs: nowMs + burstMs, frameCount: 0 };
+    this.#burst.frameCount += frameCount;
+    return this.#burst.frameCount >= burstFramesMin;
   }
 
   #keep(file: LogFile, arrears: Arrears): void {

@@ -15,26 +15,11 @@ import { JournalFiles } from "./journal-files.ts";
 import { blockBytes, countFilled, encodeRecord, headBytesMax, recordSpanBytes, roundUp, sealFrame } from "./journal-format.ts";
 import { beginFrame } from "./journal-frame.ts";
 import type { Frame } from "./journal-frame.ts";
+import type { RecordPlace, WriterCounts } from "./journal-info.ts";
 import { JournalLoans } from "./journal-loan.ts";
 import type { EndedLoan, JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalParts, JournalSettings } from "./journal-options.ts";
 import type { JournalTail } from "./journal-tail.ts";
-
-/** Where a record lies. */
-export interface RecordPlace {
-  readonly index: number;
-  readonly fileId: number;
-  readonly recordOffsetBytes: number;
-}
-
-export interface WriterCounts {
-  appendCount: number;
-  /** The records among them that native code has acknowledged. */
-  nativeCount: number;
-  frameCount: number;
-  frameBytes: number;
-  stallCount: number;
-}
 
 /** How long after a drive had no space a write is tried again. */
 const fullMs = 500;
@@ -80,6 +65,7 @@ export class JournalWriter {
       onSpace: () => this.#spaceChanged(),
       whenWritten: (file) => this.#whenWritten(file),
       recall: () => this.recall(),
+      rollIfIdle: () => this.#rollIfIdle(),
       onBroken: (reason) => this.#break(reason),
       onDriveFailed: (drive, reason, isAsked) => this.#driveFailed(drive, reason, isAsked),
     });
@@ -141,6 +127,13 @@ export class JournalWriter {
   #roll(): void {
     this.#current = this.files.roll();
     this.#mustRoll = false;
+  }
+
+  #rollIfIdle(): boolean {
+    this.recall();
+    if (this.#pendingBytes > 0 || this.#broken !== null || this.#isClosing || this.current.firstIndex === 0) return false;
+    this.#roll();
+    return true;
   }
 
   append(head: Uint8Array, payload: readonly Uint8Array[]): RecordPlace {
@@ -269,7 +262,7 @@ export class JournalWriter {
       if (!this.files.hasEnoughCopies(frame.file)) return this.files.ensure(frame.file);
       this.#queue.shift();
       const views = this.#launch(frame);
-      for (const copy of [...frame.file.copies]) this.#write(frame, copy, views);
+      for (const copy of [...this.files.standbys.targetsOf(frame.file)]) this.#write(frame, copy, views);
     }
   }
 
@@ -277,7 +270,7 @@ export class JournalWriter {
   #launch(frame: Frame): readonly Uint8Array[] {
     const { chunk, file } = frame;
     const view = new Uint8Array(chunk.taken.buffer, chunk.taken.byteOffset + frame.chunkBegin, frame.sizeBytes);
-    const { copies } = file;
+    const copies = this.files.standbys.targetsOf(file);
     frame.outstanding = new Set(copies);
     frame.submittedMs = this.#parts.clock.monotonicMs();
     chunk.writeCount += copies.length;

@@ -17,7 +17,7 @@ import { logName } from "./journal-drives.ts";
 import type { FileCounts, FileParts, LogFile, RecordBytes, WantedRecord } from "./journal-file.ts";
 import { readCopy, readRun, repairCopy, withPages } from "./journal-file.ts";
 import { payloadIn } from "./journal-format.ts";
-import type { JournalFileInfo, JournalFolder, JournalSpace, JournalStatistics } from "./journal-info.ts";
+import type { JournalFileInfo, JournalFolder, JournalSpace, JournalStatistics, RecordPlace } from "./journal-info.ts";
 import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
 import { settingsOf } from "./journal-options.ts";
@@ -28,7 +28,6 @@ import type { ReplayRecord } from "./journal-start.ts";
 import { readHeader, replayChains, startJournal } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import { JournalWriter } from "./journal-writer.ts";
-import type { RecordPlace } from "./journal-writer.ts";
 
 export class Journal {
   readonly #parts: JournalParts;
@@ -299,6 +298,17 @@ export class Journal {
     if (this.#closing !== null) return;
     files.standbys.permit(isPermitted);
     if (!files.standbys.isPermitted) await this.#protect((file) => file.isExpendable);
+  }
+
+  /** While this holds, frames also go to the standbys. */
+  writeAllCopies(isWanted: boolean): void {
+    this.recall();
+    this.#writer.files.standbys.areWritten = isWanted;
+  }
+
+  /** Frames come so often that copies may stand by. */
+  get isLoaded(): boolean {
+    return this.#writer.files.standbys.isLoaded;
   }
 
   /** The files before the current one that are in memory, until `retire` passes their entries. */

@@ -32,6 +32,17 @@ const takenBytesMax: number = 2 * 1024 * 1024;
 /** Counted per entry besides key and value. */
 const entryBytes = 64;
 
+/** A shorter value is not worth a look-up. */
+const replacedBytesMin = 128;
+
+/** Small writes to a file change the same long records in batch after batch. */
+function withoutReplaced(writes: readonly KvWrite[]): KvWrite[] {
+  const isLong = ({ value }: KvWrite): boolean => value !== null && value.length >= replacedBytesMin;
+  const newest = new Map<KvKey, KvWrite>();
+  for (const write of writes) if (isLong(write)) newest.set(write.key, write);
+  return writes.filter((write) => !isLong(write) || newest.get(write.key) === write);
+}
+
 export class PendingWrites {
   readonly #newest: Map<KvKey, Newest> = new Map();
   /** They join `#newest` when somebody reads. A follower stores most batches without that. */
@@ -39,6 +50,8 @@ export class PendingWrites {
   readonly #batches: Fifo<Batch> = new Fifo();
   #sequence = 0;
   #sizeBytes = 0;
+  /** Of batches not yet taken. */
+  writeCount = 0;
 
   /** The last batch that was written. */
   get sequence(): number {
@@ -58,6 +71,7 @@ export class PendingWrites {
     const sizeBytes = writes.reduce((sum, { key, value }) => sum + entryBytes + key.length + (value?.length ?? 0), 0);
     const batch = { sequence: ++this.#sequence, writes, sizeBytes };
     this.#sizeBytes += sizeBytes;
+    this.writeCount += writes.length;
     this.#batches.push(batch);
     this.#unread.push(batch);
   }
@@ -100,7 +114,8 @@ export class PendingWrites {
       this.#batches.shift();
     }
     assert(last !== null, "something was taken");
-    return { writes, sequence: last.sequence };
+    this.writeCount -= writes.length;
+    return { writes: writes.length === last.writes.length ? writes : withoutReplaced(writes), sequence: last.sequence };
   }
 
   /** The engine holds it: keys that nothing newer was written to go. */

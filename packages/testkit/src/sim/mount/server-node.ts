@@ -93,7 +93,7 @@ export class ServerNode {
   #links: PeerLinks | null = null;
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
-  readonly #store: SimStore;
+  readonly store: SimStore;
   #card: NodeCard;
   readonly #planted = new WeakSet<object>();
   readonly #entries = new WeakMap<NodeBook, Promise<unknown>>();
@@ -108,7 +108,7 @@ export class ServerNode {
     this.process = new SimProcess(number, sim.queue, random.fork("pauses"));
     this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 48 << 20 });
     this.bays = new DriveBays(this.disk, number);
-    this.#store = new SimStore(random.fork("store"));
+    this.store = new SimStore(random.fork("store"));
   }
 
   /** Null while it does not serve. */
@@ -141,7 +141,7 @@ export class ServerNode {
     this.serving = null;
     this.#rebuilder = null;
     this.#parts.wires.died(this.process);
-    this.#store.crash();
+    this.store.crash();
     if (kind === "power") this.disk.losePower();
   }
 
@@ -168,13 +168,15 @@ export class ServerNode {
     const { drives, measure } = await this.#dataDrives(io, first);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
+    const copies = plan.standbyBytes === undefined ? { drives: first.drives } : { drives, standbyBytesMax: plan.standbyBytes };
     const groupLog = await FileGroupLog.open(
       { io, crc32c, clock, random, logger },
-      { drives: first.drives, clusterId, nodeId: id, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
+      { ...copies, clusterId, nodeId: id, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
     );
+    if (plan.standbyBytes !== undefined) await groupLog.permitOneCopy(true);
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: (to: Address) => wires.connect(process, this.#numberAt(formatAddress(to)), "Raft") };
-    const store = this.#store.open(process);
+    const store = this.store.open(process);
     time.open(store);
     const onFailed = (reason: CfsError): void => sim.fail(reason.cause ?? reason);
     const marks = await JournalMarks.open({ log: groupLog, store, clock, random: random.fork("marks"), logger, onFailed }, { nodeId: id });

@@ -22,6 +22,8 @@ export class SimStore {
   #unflushed: (readonly KvWrite[])[] = [];
   /** Of all writes, how many are durable. */
   #durableCount = 0;
+  /** Hears each write, and null for each flush. */
+  onCall: ((batch: readonly KvWrite[] | null) => void) | null = null;
 
   constructor(random: SimRandom) {
     this.#random = random;
@@ -36,8 +38,12 @@ export class SimStore {
     memory.write([...this.#durable].map(([key, value]) => ({ key, value })));
     return new LifeKv(memory, {
       cold: this.#coldReads(process),
-      written: (batch) => this.#unflushed.push(batch),
+      written: (batch) => {
+        this.onCall?.(batch);
+        this.#unflushed.push(batch);
+      },
       flush: async () => {
+        this.onCall?.(null);
         const count = this.#durableCount + this.#unflushed.length;
         await new Promise<void>((resolve) => process.after(50 + this.#random.exponential(flushMeanUs), resolve));
         this.#settle(count);
