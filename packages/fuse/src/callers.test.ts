@@ -1,7 +1,7 @@
 /** What is seen of other processes, and what is not. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { idsOf, isCheckingRights, isDying, rightsInStack } from "./callers.ts";
 
@@ -30,6 +30,20 @@ test("the ids of a thread are those that it uses for files", async () => {
   onTestFinished(() => void child.kill("SIGKILL"));
   await once(child.stdout, "data");
   expect(idsOf(child.pid ?? 0)).toEqual({ uid: 1234, gid: 5678 });
+});
+
+test("few stacks stay open, and none of a thread that was seen to have ended", async () => {
+  const children = Array.from({ length: 40 }, () => spawn("sleep", ["60"], { stdio: "ignore" }));
+  onTestFinished(() => children.forEach((child) => child.kill()));
+  const before = readdirSync("/proc/self/fd").length;
+  const openAfterLooks = (): number => {
+    for (const { pid = 0 } of children) expect(isCheckingRights(pid)).toBe(false);
+    return readdirSync("/proc/self/fd").length - before;
+  };
+  expect(openAfterLooks()).toBeLessThanOrEqual(32);
+  for (const child of children) child.kill();
+  await Promise.all(children.map((child) => once(child, "exit")));
+  expect(openAfterLooks()).toBeLessThanOrEqual(0);
 });
 
 test("only a stack that shows a check of permissions counts as one", () => {

@@ -94,6 +94,29 @@ export function isWalkingPath(threadId: number): boolean | null {
 const stackBytes = Buffer.alloc(4096);
 /** A thread that has just sent its request may still be running, and then shows no stack. */
 const stackReadsMax = 16;
+/** By thread, the oldest first. To open such a file costs more than to read it. */
+const openStacks = new Map<number, number>();
+const openStacksMax = 32;
+
+function readStack(threadId: number): string {
+  const known = openStacks.get(threadId);
+  const file = known ?? openSync(`/proc/${threadId}/stack`, "r");
+  openStacks.set(threadId, file);
+  if (openStacks.size > openStacksMax) closeStack(openStacks.keys().next().value as number);
+  try {
+    return stackBytes.toString("latin1", 0, readSync(file, stackBytes, 0, stackBytes.length, 0));
+  } catch (reason) {
+    closeStack(threadId);
+    if (known === undefined) throw reason;
+    // The file stays bound to a thread that has ended, and a new one can have its number.
+    return readStack(threadId);
+  }
+}
+
+function closeStack(threadId: number): void {
+  closeSync(openStacks.get(threadId) as number);
+  openStacks.delete(threadId);
+}
 
 /**
  * Whether the GETATTR of this thread only serves a check of permissions. The request of stat(2)
@@ -101,19 +124,15 @@ const stackReadsMax = 16;
  */
 export function isCheckingRights(threadId: number): boolean {
   if (threadId <= 0 || !isOurProc()) return false;
-  let file: number | null = null;
   try {
-    file = openSync(`/proc/${threadId}/stack`, "r");
     for (let count = 0; count < stackReadsMax; count++) {
-      const verdict = rightsInStack(stackBytes.toString("latin1", 0, readSync(file, stackBytes, 0, stackBytes.length, 0)));
+      const verdict = rightsInStack(readStack(threadId));
       if (verdict !== null) return verdict;
     }
     return false;
   } catch {
     // The thread has ended, or this process may not see its stack.
     return false;
-  } finally {
-    if (file !== null) closeSync(file);
   }
 }
 
