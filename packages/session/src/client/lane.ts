@@ -43,6 +43,8 @@ export class Lane {
   answeredMs: number | null = null;
   /** Claims that the server has not answered. */
   openClaims = 0;
+  /** Claims of shards in which the session had nothing before. */
+  firstClaims = 0;
   /** The leases in replies are void until so many are answered. The last one takes them back. */
   voidingClaims = 0;
   /** Messages `closed` that were sent here, and that the server has not confirmed. */

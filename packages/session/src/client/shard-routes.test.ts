@@ -1,4 +1,4 @@
-/** When a mount pauses before it opens a lane again. */
+/** When a mount pauses before it opens a lane again, and which shards it claims. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { ShardRoutes } from "./shard-routes.ts";
@@ -27,6 +27,23 @@ async function pausesMs(nextEpoch: (count: number) => number): Promise<number[]>
   expect(joined.length).toBe(5);
   return found;
 }
+
+test("only many claims in a row make a mount claim all shards of a server", async () => {
+  const [served, claimed] = [Array.from({ length: 32 }, (_, shard) => shard), [] as number[]];
+  const lane = { shards: new Map(), told: { served: new Set(served) }, firstClaims: 0 };
+  const parts = {
+    lanes: { dark: { has: () => false }, route: () => undefined, overtaking: () => [], of: () => lane },
+    events: { used: new Set(), claim: (_: unknown, { length }: number[]) => claimed.push(length) },
+    signal: new AbortController().signal,
+  };
+  const map = { epoch: 1, servers: served.map(() => 0), others: [] };
+  const routes = new ShardRoutes(parts as never, { map, coordinator: "first:1", served }, new Map([["first:1", lane as never]]), 0);
+  for (const shard of served) {
+    routes.need(shard);
+    if (shard >= 15) await setImmediate();
+  }
+  expect(claimed).toEqual([16, 1, 1, 1, 1, 1, 1, 1, 9]);
+});
 
 test("a server that ends each lane is asked after longer and longer pauses", async () => {
   expect(await pausesMs(() => 1)).toEqual([4, 8, 16, 32]);

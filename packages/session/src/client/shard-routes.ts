@@ -42,8 +42,12 @@ const idlePings = 10;
 const stuckPings = 20;
 /** That of the coordinator, and two that keep the leases alive while it is replaced. */
 const idleLanesMax = 3;
-/** A mount that has claimed so many shards of a node one by one claims the others at once. */
-const singleClaimsMax = 4;
+/**
+ * After many claims of new shards, a mount claims all others of that node at once. That costs a
+ * commit in each, and so must not come before the mount has waited for this part of them.
+ */
+const singleClaimsPart = 1 / 4;
+const singleClaimsMin = 4;
 const [retryMs, retryMaxMs] = [4, 200];
 
 export class ShardRoutes implements Router {
@@ -154,7 +158,8 @@ export class ShardRoutes implements Router {
     const { lanes, events } = this.#parts;
     const isOpen = (shard: number): boolean => lanes.of(shard) === lane && (lane.shards.get(shard) ?? "unclaimed") === "unclaimed";
     for (const shard of wanted) this.#wanted.delete(shard);
-    const isWide = lane.shards.size >= singleClaimsMax && wanted.some((shard) => !events.used.has(shard));
+    const singleClaimsMax = Math.max(singleClaimsMin, singleClaimsPart * lane.told.served.size);
+    const isWide = wanted.some((shard) => !events.used.has(shard)) && ++lane.firstClaims > singleClaimsMax;
     const shards = (isWide ? [...lane.told.served] : wanted).filter(isOpen);
     for (const [isFirst, some] of Map.groupBy(shards, (shard) => !events.used.has(shard))) {
       for (const shard of some) {
