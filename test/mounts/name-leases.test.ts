@@ -9,11 +9,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { whySkipped } from "../settings.ts";
 
 const fileCount = 600;
-/** Each file is made on the next mount. With turns, each would have to fetch the directory. */
+/**
+ * Each file is made on the next mount. With turns, each would have to fetch the directory. No mount
+ * guesses squares.
+ */
 const program = `
 import os, sys
 for n in range(${fileCount}):
-    os.close(os.open(f"{sys.argv[1 + n % 3]}/{n}", os.O_CREAT | os.O_EXCL | os.O_WRONLY))
+    os.close(os.open(f"{sys.argv[1 + n % 3]}/{n * n}", os.O_CREAT | os.O_EXCL | os.O_WRONLY))
 `;
 
 test.skipIf(whySkipped("leases on names") !== null)("mounts ask only for the names that they make, and stat is exact", async () => {

@@ -68,6 +68,7 @@ export {
   modeAllows,
   modeLeft,
   nameKeyCount,
+  nextNamesMax,
   posixLockEndMax,
   slotOfKey,
 } from "./lease.ts";

@@ -59,6 +59,9 @@ export function slotOfKey(key: LeaseKey): number {
 export const nameKeyCount: number = 2 ** 28;
 export const firstNameKey: number = 2 ** 36 * shardKeyCount;
 
+/** A request for a name can ask for so many more. */
+export const nextNamesMax = 64;
+
 export function isNameKey(key: LeaseKey): boolean {
   return key >= firstNameKey && key < firstNameKey + nameKeyCount * shardKeyCount;
 }

@@ -239,8 +239,8 @@ export interface Remote extends Partial<QuotaRemote> {
 
   /** Default of `lease`: to read. For `mayShare` see `WantedLease`. */
   fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease, mayShare?: boolean): Promise<Inode | null>;
-  /** A name of a shared directory, with the lease on that name. Only with `sharesWork`. */
-  fetchName?(parent: InodeNumber, name: Name, wish: NameWish): Promise<FetchedName>;
+  /** A name of a shared directory and some next ones, with leases. Only with `sharesWork`. */
+  fetchName?(parent: InodeNumber, name: Name, wish: NameWish): Promise<FetchedName[]>;
   /** Null: no such name. The child comes without its inline data unless asked for. */
   fetchDirent(
     parent: InodeNumber,
@@ -309,9 +309,12 @@ export interface NameWish {
   readonly lease: RecordLease;
   /** The mount is changing the directory. It may write the name if nobody else has it. */
   readonly isWriter: boolean;
+  /** Names that the mount likely needs next. It gets those that are free. */
+  readonly next: readonly Name[];
 }
 
 export interface FetchedName {
+  readonly name: Name;
   /** The answer is true while the mount has this lease on the name. */
   readonly leaseNumber: number;
   readonly found: { readonly dirent: NamedDirent; readonly inode: Inode | null } | null;

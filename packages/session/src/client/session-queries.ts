@@ -126,9 +126,9 @@ export abstract class SessionQueries {
     return decodeDirentReply((await this.ask({ kind: "dirent", parent, name, withInline, lease })).body);
   }
 
-  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter }: NameWish): Promise<FetchedName> {
-    const { body } = await this.ask({ kind: "dirent", parent, name, withInline, lease, mayShare: true, ...(isWriter && { isWriter }) });
-    return decodeNameReply(body);
+  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter, next }: NameWish): Promise<FetchedName[]> {
+    const request = { kind: "dirent", parent, name, withInline, lease, mayShare: true, next, ...(isWriter && { isWriter }) } as const;
+    return decodeNameReply((await this.ask(request)).body);
   }
 
   async fetchDirectory(

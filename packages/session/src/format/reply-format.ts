@@ -6,6 +6,7 @@ import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber, Name, NewNamesAnswer } from "@cfs/core";
 import { decodeInode, readInode, readKind, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
+import type { FetchedName } from "@cfs/vfs";
 
 /** An empty reply with this id confirms the message `closed`. Requests count from 1. */
 export const closedReplyId = 0;
@@ -50,18 +51,26 @@ export function decodeDirentReply(body: Uint8Array): ListedInode | null {
   return found;
 }
 
-/** A name of a shared directory. It is true while the mount has the lease with this number. */
-export function encodeNameReply(leaseNumber: number, found: ListedInode | null, withInline: boolean): Uint8Array {
-  const writer = shared.begin().varint(leaseNumber);
-  if (found !== null) encodeListed(writer, found, withInline);
+/** Names of a shared directory, each | number of its lease v | exists u8 | entry, or name |. */
+export function encodeNameReply(names: readonly FetchedName[], withInline: boolean): Uint8Array {
+  const writer = shared.begin();
+  for (const { name, leaseNumber, found } of names) {
+    const isFull = writer.length + names.length * direntBytesMax > pageBytesMax;
+    if (found === null) writer.varint(leaseNumber).u8(0).latin1(name);
+    else encodeListed(writer.varint(leaseNumber).u8(1), isFull ? { ...found, inode: null } : found, withInline);
+  }
   return writer.take();
 }
 
-export function decodeNameReply(body: Uint8Array): { readonly leaseNumber: number; readonly found: ListedInode | null } {
+export function decodeNameReply(body: Uint8Array): FetchedName[] {
   const reader = new ByteReader(body, "name reply");
-  const reply = { leaseNumber: reader.varint(), found: reader.remaining === 0 ? null : decodeListed(reader) };
-  reader.end();
-  return reply;
+  const names: FetchedName[] = [];
+  while (reader.remaining > 0) {
+    const leaseNumber = reader.varint();
+    const found = reader.u8() === 0 ? null : decodeListed(reader);
+    names.push({ name: found?.dirent.name ?? (reader.latin1() as Name), leaseNumber, found });
+  }
+  return names;
 }
 
 export function encodeDirectoryReply(entries: readonly ListedInode[], isEnd: boolean, withInline: boolean): Uint8Array {

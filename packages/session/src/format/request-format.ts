@@ -1,7 +1,7 @@
 /** The requests of a session (session-format.ts): | kind u8 | … |. Kinds are only added, at the end. */
-import { CfsError, unreachable } from "@cfs/core";
+import { CfsError, nextNamesMax, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
-import { readCut } from "@cfs/namespace";
+import { nameBytesMax, readCut } from "@cfs/namespace";
 import type { StakeRequest, WatchQuery } from "@cfs/namespace";
 import type { AllotmentRequest } from "./allotment-format.ts";
 import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
@@ -42,7 +42,8 @@ export type Request =
   | StakeRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
-  | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
+  /** `next` comes with `mayShare`: see `NameWish`. */
+  | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name; readonly next?: readonly Name[] })
   | (RecordFlags & { readonly kind: "directory"; readonly parent: InodeNumber; readonly cookie: number; readonly limit: number })
   /** Names that came into the directory since the mark. */
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
@@ -133,6 +134,21 @@ function readFlags(reader: ByteReader): RecordFlags {
   return (flags & writerFlag) === 0 ? { ...plain, mayShare: true } : { ...plain, mayShare: true, isWriter: true };
 }
 
+function writeDirentRequest(writer: ByteWriter, request: Request & { readonly kind: "dirent" }): void {
+  writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
+  if (request.mayShare === true) writer.list(request.next ?? [], (to, name) => to.latin1(name));
+}
+
+function readDirentRequest(reader: ByteReader): Request {
+  const request = { kind: "dirent", parent: reader.varint() as InodeNumber, name: reader.latin1() as Name, ...readFlags(reader) } as const;
+  const count = request.mayShare === true ? reader.varint() : 0;
+  if (count === 0) return request;
+  if (count > nextNamesMax) throw new CfsError("CORRUPT", `${count} next names were asked for; at most ${nextNamesMax} are possible`);
+  const next = Array.from({ length: count }, () => reader.latin1() as Name);
+  if (next.some(({ length }) => length > nameBytesMax)) throw new CfsError("CORRUPT", `a next name has over ${nameBytesMax} bytes`);
+  return { ...request, next };
+}
+
 export function encodeRequest(writer: ByteWriter, request: Request): void {
   writer.u8(requestKinds.indexOf(request.kind));
   if (isStakeRequest(request)) return writeStakeRequest(writer, request);
@@ -141,8 +157,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.ino).u8(flagsOf(request));
       break;
     case "dirent":
-      writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
-      break;
+      return writeDirentRequest(writer, request);
     case "directory":
       writer.varint(request.parent).varint(request.cookie).varint(request.limit).u8(flagsOf(request));
       break;
@@ -217,7 +232,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "inode":
       return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };
     case "dirent":
-      return { kind, parent: reader.varint() as InodeNumber, name: reader.latin1() as Name, ...readFlags(reader) };
+      return readDirentRequest(reader);
     case "directory": {
       const request = {
         kind,

@@ -40,7 +40,7 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   ino.map((key) => ({ kind: "lease", leases: [{ key, mode: "shared", number: 0, mayShare: true }] }) as const),
   fc
-    .record({ parent: ino, name })
+    .record({ parent: ino, name, next: fc.array(name, { minLength: 1 }) }, { requiredKeys: ["parent", "name"] })
     .map((place) => ({ kind: "dirent", ...place, withInline: true, lease: "writeAhead", mayShare: true, isWriter: true }) as const),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({

@@ -41,6 +41,7 @@ interface Wanted {
 }
 
 interface Waiting extends Wanted {
+  mode: HeldMode;
   readonly ino: InodeNumber | 0;
   readonly sinceMs: number;
   /** Beside `mode`, the modes that would answer it if its session got them meanwhile. */
@@ -99,6 +100,7 @@ export class LeaseTable {
     }
     const ino = isSlotKey(lease.key) ? 0 : (lease.key as InodeNumber);
     const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), otherModes: mayShare ? [asked.mode, "shared"] : [], granted: grant };
+    if (wanted.mode === "shared") this.#shareWaiting(slot, wanted.key);
     slot.queue.push(waiting);
     this.#pump(slot);
     return () => {
@@ -109,6 +111,12 @@ export class LeaseTable {
     };
   }
 
+  /** Earlier requests would each get a turn on the whole directory before the sharing begins. */
+  #shareWaiting({ queue }: Slot, directory: LeaseKey): void {
+    for (const waiting of queue)
+      if (waiting.key === directory && waiting.otherModes.includes("shared") && this.sharesWork(waiting.session)) waiting.mode = "shared";
+  }
+
   #isToShare(slot: Slot, wanted: Wanted): boolean {
     const { session, key, mode } = wanted;
     if (slot.leases.get(session, key)?.mode === "shared") return true;
@@ -116,12 +124,14 @@ export class LeaseTable {
     return this.#directories.meet(session, key, mode === "write", this.nowMs());
   }
 
-  /** The session has asked for a name of a directory that it shares. */
-  noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): void {
+  /** The session has asked for a name of a directory that it shares. True: that will go on. */
+  noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): boolean {
     const leases = this.#slots.get(slotOfKey(directory))?.leases;
-    if (leases?.get(session, directory)?.mode !== "shared") return;
-    if (this.#directories.goesOn(directory, { isWriter, isAlone: leases.holderCountOf(directory) === 1 }, this.nowMs())) return;
+    if (leases?.get(session, directory)?.mode !== "shared") return false;
+    const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1 };
+    if (this.#directories.goesOn(directory, asker, this.nowMs())) return this.#directories.isBusy(directory);
     for (const recall of leases.recalls(session, directory, "none", true)) this.onRecall(session, recall);
+    return false;
   }
 
   isWrittenByOther(session: ClientId, ino: InodeNumber): boolean {
@@ -426,6 +436,7 @@ function isFree({ leases, queue, reaches }: Slot, wanted: Wanted): boolean {
 
 /** The requests that wait for no other request. */
 function firstOf({ queue, reaches }: Slot): Waiting[] {
+  if (queue.length === 0) return [];
   const [first, forSlot]: [Waiting[], Waiting[]] = [[], []];
   const firstByKey = new Map<LeaseKey, readonly Waiting[]>();
   for (const waiting of queue) {

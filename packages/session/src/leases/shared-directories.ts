@@ -60,6 +60,11 @@ export class SharedDirectories {
     return false;
   }
 
+  /** Several mounts were changing the directory when the last name was asked for. */
+  isBusy(directory: LeaseKey): boolean {
+    return this.#traffic.get(directory)?.needlessCount === 0;
+  }
+
   #of(directory: LeaseKey): Traffic {
     const traffic = this.#traffic.get(directory) ?? {
       asker: null,

@@ -5,9 +5,10 @@
  * is on its way for other names of the directory.
  */
 import { isLeaseToWrite, isSlotKey } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, WantedLease } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, Name, WantedLease } from "@cfs/core";
 import { isRecordLocked, nameCookie, nameKeyOf } from "@cfs/namespace";
-import type { Inode } from "@cfs/namespace";
+import type { Dirent, Inode } from "@cfs/namespace";
+import type { FetchedName } from "@cfs/vfs";
 import { encodeNameReply } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLog, ShardLogs } from "./ports.ts";
@@ -63,7 +64,7 @@ export class NameAnswers {
   }
 
   /** Null unless a transaction that has used the name is still open in this shard. */
-  #whenFinished({ parent, name }: NameRequest): Promise<void> | null {
+  #whenFinished({ parent, name }: Pick<NameRequest, "parent" | "name">): Promise<void> | null {
     const log = logOf(this.#parts.shards, parent);
     return isRecordLocked(log.state.transactions(), { kind: "dirent", parent, name }) ? log.whenUnlocked(parent) : null;
   }
@@ -78,13 +79,36 @@ export class NameAnswers {
 
   #reply(request: NameRequest, clientId: ClientId, lease: GrantedLease): ReplyBody {
     const { shards, sharing, shown } = this.#parts;
-    const { parent, name, withInline } = request;
-    const [dirent, leases] = [logOf(shards, parent).state.dirent(parent, name), [lease]];
-    const found = dirent && {
-      dirent: { ...dirent, name, cookie: nameCookie(name) },
-      inode: shown(dirent.ino, withInline, clientId, leases),
+    const { parent, withInline, next = [] } = request;
+    const { state } = logOf(shards, parent);
+    const [names, leases]: [FetchedName[], GrantedLease[]] = [[], []];
+    const add = (name: Name, dirent: Dirent | null, granted: GrantedLease): void => {
+      leases.push(granted);
+      const found = dirent && {
+        dirent: { ...dirent, name, cookie: nameCookie(name) },
+        inode: shown(dirent.ino, withInline, clientId, leases),
+      };
+      names.push({ name, leaseNumber: granted.number, found });
     };
-    sharing.leases.noteName(clientId, parent, request.isWriter === true || isLeaseToWrite(request.lease));
-    return { errno: 0, body: encodeNameReply(lease.number, found, withInline), leases };
+    const first = state.dirent(parent, request.name);
+    add(request.name, first, lease);
+    const isWriter = request.isWriter === true || isLeaseToWrite(request.lease);
+    // A reader that misses names waits for a writer, and would take them away from it.
+    const getsNext = sharing.leases.noteName(clientId, parent, isWriter) && (isWriter || first !== null);
+    for (const name of getsNext ? next : []) {
+      const dirent = state.dirent(parent, name);
+      // Here the work of another mount begins.
+      if ((dirent === null) !== (first === null)) break;
+      const granted = this.#takeIfFree(clientId, parent, name, isWriter);
+      if (granted !== null) add(name, dirent, granted);
+    }
+    return { errno: 0, body: encodeNameReply(names, withInline), leases };
+  }
+
+  /** Under a lease that the session has already, its own changes may still be on their way. */
+  #takeIfFree(clientId: ClientId, parent: InodeNumber, name: Name, isWriter: boolean): GrantedLease | null {
+    const [{ sharing }, key] = [this.#parts, nameKeyOf(parent, name)];
+    if (sharing.leases.held(clientId, key) !== "none" || this.#whenFinished({ parent, name }) !== null) return null;
+    return sharing.tryTake(clientId, key, isWriter ? "write" : "read");
   }
 }

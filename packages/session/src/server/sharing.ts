@@ -7,7 +7,7 @@
  * docs/internals/leases.md has the rules.
  */
 import { CfsError, modeAllows, shardKeyCount, slotOfKey } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
+import type { ClientId, GrantedLease, HeldMode, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
@@ -250,6 +250,11 @@ export class Sharing {
       isCancelled = true;
       cancel();
     };
+  }
+
+  /** See `LeaseTable.tryTake`. */
+  tryTake(client: ClientId, key: LeaseKey, mode: HeldMode): GrantedLease | null {
+    return this.#isInGrace(key) || !this.hears(client, key) ? null : this.leases.tryTake(client, key, mode);
   }
 
   /** See `LeaseTable.tryAlong`. */

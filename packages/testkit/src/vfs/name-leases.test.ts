@@ -142,6 +142,40 @@ test("two names with one key stay two names", () =>
     expect(await codeOf(() => one.lookup(name, directory))).toBe("NOT_FOUND");
   }));
 
+/** The last request asks for the names 4 to 7 too. */
+async function beginSeries(mount: Mounted, directory: InodeNumber): Promise<void> {
+  for (const name of "0123") await mount.make(name, newFile, directory);
+}
+
+function heldOf({ vfs }: Mounted, directory: InodeNumber, ...names: string[]): string[] {
+  return names.filter((name) => vfs.leases.isHeld(nameKeyOf(directory, name as Name) as InodeNumber));
+}
+
+test("a series gets no name that another mount has, and ends at one that exists", () =>
+  sharing(async (directory, one, other) => {
+    await other.make("7", newFile, directory);
+    await other.vfs.syncAll();
+    other.vfs.leases.giveBack([nameKeyOf(directory, "7" as Name)]);
+    await codeOf(() => other.lookup("5", directory));
+    other.remote.pause();
+    await other.make("5", newFile, directory);
+    await beginSeries(one, directory);
+    expect(heldOf(one, directory, "4", "5", "6", "7")).toEqual(["4", "6"]);
+    other.remote.resume();
+    for (const name of "57") expect(await codeOf(() => one.make(name, newFile, directory))).toBe("EXISTS");
+  }));
+
+test("a mount whose guess another one wants gives all guesses back, and stops guessing", () =>
+  sharing(async (directory, one, other) => {
+    await beginSeries(one, directory);
+    expect(one.vfs.lacksName(directory, "4" as Name, { ...root, groups: null })).toBe(true);
+    await other.make("6", newFile, directory);
+    expect(one.vfs.lacksName(directory, "6" as Name, { ...root, groups: null })).toBe(false);
+    expect(await codeOf(() => one.make("6", newFile, directory))).toBe("EXISTS");
+    for (const number of "0123") await one.make(`b${number}`, newFile, directory);
+    expect(heldOf(one, directory, "5", "7", "b4")).toEqual([]);
+  }));
+
 test("an idle mount gives all back, and the last writer stops asking", () =>
   sharing(async (directory, one, other) => {
     for (let at = 0; at < 200; at++) {

@@ -6,11 +6,12 @@
  */
 import { assert, slotOfKey } from "@cfs/core";
 import type { InodeNumber, Name, RecordLease } from "@cfs/core";
+import { nameKeyOf } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import type { Durability } from "../commands/durability.ts";
 import { inodeOfRecord } from "../leases/leases.ts";
 import type { Leases, Needed } from "../leases/leases.ts";
-import type { ListedEntry, Remote } from "../remote.ts";
+import type { FetchedName, ListedEntry, Remote } from "../remote.ts";
 import { KeptNames } from "./kept-names.ts";
 import type { PartialState } from "./partial-state.ts";
 import type { DirectoryPrefetch } from "./prefetch.ts";
@@ -241,13 +242,20 @@ export class Fetcher {
     const isAhead = !state.isInUse(key) && !this.#leases.isContested(key);
     const question = isAhead ? this.#askSettled() : this.ask();
     const mode = forChange ? "write" : "read";
-    const wish = { ...state.shares.nextWish(parent), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
-    const { leaseNumber, found } = await this.#remote.fetchName(parent, name, wish);
-    if (!this.#isSharedSince(question, parent) || this.#leases.numberOf(key) !== leaseNumber) return;
+    const wish = { ...state.shares.nextWish(parent, name), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
+    const answers = await this.#remote.fetchName(parent, name, wish);
+    if (!this.#isSharedSince(question, parent)) return;
+    for (const answer of answers) this.#learnName(parent, answer, question, answer.name !== name);
+    state.settle();
+  }
+
+  #learnName(parent: InodeNumber, { name, leaseNumber, found }: FetchedName, question: Question, isGuess: boolean): void {
+    const [key, state] = [nameKeyOf(parent, name), this.#state];
+    if (this.#leases.numberOf(key) !== leaseNumber) return;
+    if (isGuess) state.shares?.guessed(parent, key);
     state.sharedNames.learn(key, { parent, name, dirent: found?.dirent ?? null }, question.seq);
     if (found !== null && this.mayTake(question, found.dirent.ino))
       state.learnChild(parent, { ...found.dirent, inode: found.inode }, question.seq);
-    state.settle();
   }
 
   #fetchDirent(parent: InodeNumber, name: Name, lease: RecordLease): ReturnType<Remote["fetchDirent"]> {

@@ -265,6 +265,23 @@ export class PartialState implements State {
     return this.#leases.allows(ino, false) ? (this.#inodes.peek(ino)?.inode ?? null) : null;
   }
 
+  /** The same for `rights`. */
+  leasedRights(ino: InodeNumber): Inode | null {
+    return this.#leases.allows(ino, false) || this.#leases.allowsShared(ino) ? (this.#inodes.peek(ino)?.inode ?? null) : null;
+  }
+
+  /** Whether `dirent` would return null. The caller has found the directory by `leasedRights`. */
+  lacksName(parent: InodeNumber, name: Name): boolean {
+    if (this.isShared(parent)) {
+      const key = nameKeyOf(parent, name);
+      this.shares?.used(key);
+      return this.#leases.allows(key, false) && this.sharedNames.get(key, parent, name) === null;
+    }
+    const names = this.directory(parent);
+    const known = names?.get(name);
+    return known === undefined ? names?.excludes(name) === true : known.ino === 0;
+  }
+
   peekInode(ino: InodeNumber): CachedInode | undefined {
     return this.#inodes.peek(ino);
   }

@@ -3,9 +3,10 @@
  * (docs/internals/name-leases.md). Only speed depends on this.
  */
 import { isNameKey, RecentMap } from "@cfs/core";
-import type { Clock, GrantedLease, InodeNumber, LeaseKey, Recall } from "@cfs/core";
+import type { Clock, GrantedLease, InodeNumber, LeaseKey, Name, Recall } from "@cfs/core";
 import type { NameWish } from "../remote.ts";
 import type { Leases } from "./leases.ts";
+import { NameSeries } from "./name-series.ts";
 
 export interface DirectorySharesParts {
   readonly clock: Clock;
@@ -16,6 +17,10 @@ export interface DirectorySharesParts {
 
 /** A name goes back when it was not used for one such period. */
 const tickMs = 50;
+/** A guessed name waits so many periods for its first use. */
+const guessTicks = 4;
+/** After another mount has wanted a guessed name, so many requests guess none. */
+const unguessedNames = 256;
 /** A directory goes back when this mount has not changed it for so long. */
 const termMs = 1_000;
 /**
@@ -43,13 +48,25 @@ interface Share {
   isCollected: boolean;
   writerLeft: number;
   inlineLeft: number;
+  unguessedLeft: number;
+}
+
+interface HeldName {
+  ticksLeft: number;
+  /** The last command that has changed it. */
+  seq: number;
+  /** Its directory, until a guessed name is used. */
+  guessedIn: LeaseKey | null;
 }
 
 export class DirectoryShares {
   readonly #parts: DirectorySharesParts;
   /** Both have what was granted. A tick removes what has gone back in other ways. */
   readonly #directories: Map<LeaseKey, Share> = new Map();
-  readonly #names: Map<LeaseKey, { isUsed: boolean; seq: number }> = new Map();
+  readonly #names: Map<LeaseKey, HeldName> = new Map();
+  /** It may be between its lookup and its change. */
+  #lastUsed: LeaseKey | null = null;
+  readonly #series: NameSeries = new NameSeries();
   readonly #inVain: RecentMap<LeaseKey, { readonly count: number; readonly atMs: number }> = new RecentMap(directoriesMax);
   readonly #changeCounts: RecentMap<LeaseKey, number> = new RecentMap(directoriesMax);
   #cancelTick: (() => void) | null = null;
@@ -66,9 +83,12 @@ export class DirectoryShares {
   }
 
   /** What to ask for with the next name, by what programs have done with the last ones. */
-  nextWish(directory: InodeNumber): Pick<NameWish, "isWriter" | "withInline"> {
+  nextWish(directory: InodeNumber, name: Name): Omit<NameWish, "lease"> {
     const share = this.#directories.get(directory);
-    return { isWriter: share !== undefined && share.writerLeft-- > 0, withInline: share !== undefined && share.inlineLeft-- > 0 };
+    if (share === undefined) return { isWriter: false, withInline: false, next: [] };
+    const [isWriter, next] = [share.writerLeft > 0, share.unguessedLeft-- > 0 ? [] : this.#series.after(directory, name)];
+    share.writerLeft -= 1 + next.length;
+    return { isWriter, withInline: share.inlineLeft-- > 0, next };
   }
 
   /**
@@ -97,19 +117,30 @@ export class DirectoryShares {
           isCollected: false,
           writerLeft: 0,
           inlineLeft: 0,
+          unguessedLeft: 0,
         });
-      else if (isNameKey(key)) this.#names.set(key, { isUsed: true, seq: this.#names.get(key)?.seq ?? 0 });
+      else if (isNameKey(key)) this.#names.set(key, { ticksLeft: 1, seq: this.#names.get(key)?.seq ?? 0, guessedIn: null });
     }
     this.#schedule();
   }
 
+  guessed(directory: InodeNumber, nameKey: LeaseKey): void {
+    const name = this.#names.get(nameKey);
+    if (name === undefined) return;
+    name.ticksLeft = guessTicks;
+    name.guessedIn = directory;
+  }
+
   used(nameKey: LeaseKey): void {
     const name = this.#names.get(nameKey);
-    if (name !== undefined) name.isUsed = true;
+    if (name === undefined) return;
+    name.ticksLeft = 1;
+    name.guessedIn = null;
+    this.#lastUsed = nameKey;
   }
 
   changed(directory: InodeNumber, nameKey: LeaseKey, seq: number): void {
-    this.#names.set(nameKey, { isUsed: true, seq });
+    this.#names.set(nameKey, { ticksLeft: 1, seq, guessedIn: null });
     this.#changeCounts.set(directory, (this.#changeCounts.get(directory) ?? 0) + 1);
     const share = this.#directories.get(directory);
     if (share === undefined) return;
@@ -137,10 +168,15 @@ export class DirectoryShares {
     const name = this.#names.get(recall.key);
     if (name === undefined) return recall;
     const durableSeq = this.#parts.durableSeq();
-    const others = [...this.#names].filter(([key, { seq }]) => key !== recall.key && seq <= durableSeq).map(([key]) => key);
-    // The newest name may be between its lookup and its change.
-    this.#parts.leases.giveBack(others.slice(0, -1), "none");
-    return name.seq > 0 ? { ...recall, mode: "none" } : recall;
+    const share = name.guessedIn === null ? undefined : this.#directories.get(name.guessedIn);
+    if (share !== undefined) share.unguessedLeft = unguessedNames;
+    const others: LeaseKey[] = [];
+    for (const [key, { seq, guessedIn }] of this.#names) {
+      const isNeeded = key === this.#lastUsed || (guessedIn !== null && guessedIn !== name.guessedIn);
+      if (key !== recall.key && seq <= durableSeq && !isNeeded) others.push(key);
+    }
+    this.#parts.leases.giveBack(others, "none");
+    return name.seq > 0 || name.guessedIn !== null ? { ...recall, mode: "none" } : recall;
   }
 
   close(): void {
@@ -160,8 +196,7 @@ export class DirectoryShares {
     const unused: LeaseKey[] = [];
     for (const [key, name] of this.#names) {
       if (!leases.isHeld(key as InodeNumber)) this.#names.delete(key);
-      else if (!name.isUsed && name.seq <= durableSeq) unused.push(key);
-      name.isUsed = false;
+      else if (name.ticksLeft-- <= 0 && name.seq <= durableSeq) unused.push(key);
     }
     for (const [key, { activeMs, seq }] of this.#directories) {
       if (!leases.isShared(key)) this.#directories.delete(key);

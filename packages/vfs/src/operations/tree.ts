@@ -139,15 +139,12 @@ export class Tree {
 
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
     const isOrdinary = caller.groups === null && name.length <= nameBytesMax && name !== "." && name !== "..";
-    if (!isOrdinary || this.#state.leasedInode(parent)?.kind !== "directory") return false;
-    const names = this.#state.directory(parent);
-    const known = names?.get(name);
-    return known === undefined ? names?.excludes(name) === true : known.ino === 0;
+    return isOrdinary && this.#state.leasedRights(parent)?.kind === "directory" && this.#state.lacksName(parent, name);
   }
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
     if (name !== capabilityName && name !== accessAclName && name !== defaultAclName) return false;
-    const inode = this.#state.leasedInode(ino);
+    const inode = this.#state.leasedRights(ino);
     return inode !== null && !isImmutable(inode) && !inode.xattrNames.includes(name);
   }
 

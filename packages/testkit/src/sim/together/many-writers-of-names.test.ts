@@ -16,6 +16,7 @@ function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers
 test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", { timeout: 600_000 }, async (mountCount) => {
   const steps = await sharedDirectory(await WaitBed.open({ mountCount }), 400);
   for (const [step, waits] of Object.entries(steps)) expectOneRoundTrip(step, waits);
+  expect(steps.create.roundTrips, "names with a counter are leased ahead").toBeLessThan(0.1);
   // Many mounts would each fetch the files of all.
   for (const { sent } of mountCount > 6 ? Object.values(steps) : []) expect(sent["directory"] ?? 0).toBeLessThan(0.002);
 });
@@ -23,12 +24,13 @@ test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip"
 test.each([4, 16])("%i mounts that have met wait for nothing but their lookups", async (mountCount) => {
   const bed = await WaitBed.open({ mountCount });
   const first = bed.kernel(0);
+  // Nobody guesses squares.
   const step = (callCount: number, call: (kernel: SimKernel, path: string) => Promise<unknown>, count = 40): Promise<Waits> =>
     bed.measure((counted) =>
       Promise.all(
         bed.kernels.map(async (kernel, rank) => {
           for (let at = 0; at < count; at++) {
-            await counted(kernel, () => call(kernel, `a/b/c/${rank}-${at}`), callCount);
+            await counted(kernel, () => call(kernel, `a/b/c/${rank * rank}-${at * at}`), callCount);
             await kernel.caches.link.pass(500);
           }
         }),

@@ -14,6 +14,7 @@ import { lookOn } from "./onlooker.ts";
 import { QuotaScene } from "./quota-scene.ts";
 import { RelayScene } from "./relay-scene.ts";
 import type { Scene, Viewed } from "./scene.ts";
+import { SeriesScene } from "./series-scene.ts";
 import { Writer } from "./writer.ts";
 import { mildFaults, victimFaults } from "./writers-site.ts";
 import type { Fault, WritersSite } from "./writers-site.ts";
@@ -39,7 +40,7 @@ export class SceneRun {
   constructor(site: WritersSite, top: string) {
     const { sim, mounts } = site.cluster;
     const random = (this.#random = sim.random.fork(top));
-    const Kind = random.pick(scenes);
+    const Kind = random.fork("series").chance(0.15) ? SeriesScene : random.pick(scenes);
     // Late changes may pass a quota.
     const hasVictim = Kind !== QuotaScene && random.chance(0.4);
     this.#site = site;
