@@ -44,7 +44,11 @@ export class NotLeased extends Error {
   holdsPages = false;
 
   constructor(mode: HeldMode, missing: Needed) {
+    // Each new name of a shared directory throws one, and nobody reads its costly stack.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super("not leased");
+    Error.stackTraceLimit = stackTraceLimit;
     this.ino = inodeOfRecord(missing);
     this.mode = mode;
     this.missing = missing;

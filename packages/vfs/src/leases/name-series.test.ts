@@ -29,6 +29,10 @@ test("uneven steps get no guesses", () => {
   expect(run(100, (at) => `${at * at}`)).toEqual({ requestCount: 100, unused: [] });
 });
 
+test("a series is found behind many random names", () => {
+  expect(run(5_000, (at) => (at < 1_500 ? `${at}x${at}` : `${at}`)).requestCount).toBeLessThan(2_200);
+});
+
 test("no guess is too long for a name, or below zero", () => {
   expect(run(10, (at) => `${"x".repeat(254)}${at}`).unused).toEqual([]);
   expect(run(10, (at) => `${9 - at}`).unused).toEqual([]);

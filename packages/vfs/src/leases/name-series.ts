@@ -31,12 +31,17 @@ const guessedMin = 4;
 /** Any of the last numbers in a name can be the counter. The others are ranks or dates. */
 const countersMax = 3;
 const seriesMax = 4_096;
+/** After so many names that are like no earlier one, only the first of each such round count. */
+const roundNames = 1_024;
+const sampledNames = 128;
 
 export class NameSeries {
   readonly #series: RecentMap<string, Series> = new RecentMap(seriesMax);
+  #unlikeCount = 0;
 
   /** The mount asks for this name. Returns those that it likely needs next. */
   after(directory: InodeNumber, name: Name): Name[] {
+    if (++this.#unlikeCount > roundNames && this.#unlikeCount % roundNames >= sampledNames) return [];
     let best: Counter | null = null;
     for (const { 0: digits, index } of [...name.matchAll(/\d{1,15}(?!\d)/g)].slice(-countersMax)) {
       const [before, after] = [name.slice(0, index), name.slice(index + digits.length)];
@@ -52,6 +57,7 @@ export class NameSeries {
     series.usedCount = 0;
     // A change asks again if its lookup has got the name only to read.
     if (number === series.last) return series;
+    this.#unlikeCount = 0;
     const stepCount = (number - series.last) / series.step;
     if (Number.isInteger(stepCount) && stepCount >= 1 && stepCount <= series.guessedCount + 1) {
       series.usedCount = stepCount;
