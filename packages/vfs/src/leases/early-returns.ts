@@ -29,6 +29,8 @@ export const runPauseMs = 1_000;
 const runCounts = { read: 2, none: 3 } as const;
 /** A run that empties the cache of a slot needs one more recall for so many leases. */
 const leasesPerRecall = 128;
+/** In a shared directory each recall stalls at the lock that a call of this mount holds. */
+const sharedLeasesPerRecall = 1_024;
 const creditFiles = 1_024;
 /** A wrong guess costs so much credit, and so many of them make the next run longer by one. */
 const regretFiles = 16;
@@ -73,7 +75,8 @@ export class EarlyReturns {
     const last = demand.runs[mode];
     const run = last !== undefined && nowMs - last.lastMs <= runPauseMs ? last : { count: 0, lastMs: 0, beginUse: held.useCount };
     [demand.runs[mode], run.lastMs] = [run, nowMs];
-    const moreCount = demand.regretCount / regretFiles + (mode === "none" ? held.countIn(slot) / leasesPerRecall : 0);
+    const perRecall = held.hasSharedIn(slot) ? sharedLeasesPerRecall : leasesPerRecall;
+    const moreCount = demand.regretCount / regretFiles + (mode === "none" ? held.countIn(slot) / perRecall : 0);
     if (++run.count < runCounts[mode] + Math.floor(moreCount)) return;
     if (mode === "none" || demand.creditCount <= 0) demand.mode = mode;
     [demand.runs[mode], demand.creditCount, demand.regretCount] = [undefined, creditFiles, 0];

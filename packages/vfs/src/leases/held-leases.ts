@@ -32,6 +32,7 @@ export class HeldLeases {
   /** The oldest comes first. */
   readonly #inodes: Map<LeaseKey, HeldLease> = new Map();
   readonly #index: SlotIndex<LeaseKey> = new SlotIndex();
+  readonly #shared: SlotIndex<LeaseKey> = new SlotIndex();
   /** By slot: the highest number of a lease in it that was given back. */
   readonly #releasedNumbers: Map<number, number> = new Map();
   /** Orders the uses of leases, at less cost than a clock. */
@@ -77,6 +78,10 @@ export class HeldLeases {
     return this.#index.countIn(slot);
   }
 
+  hasSharedIn(slot: number): boolean {
+    return this.#shared.countIn(slot) > 0;
+  }
+
   *all(): Generator<[LeaseKey, HeldLease]> {
     yield* this.#slots;
     yield* this.#inodes;
@@ -107,6 +112,7 @@ export class HeldLeases {
     [held.mode, held.number] = [mode, number];
     this.#mapOf(key).set(key, held);
     if (!isSlotKey(key)) this.#index.add(key);
+    if (mode === "shared") this.#shared.add(key);
     return held;
   }
 
@@ -118,6 +124,7 @@ export class HeldLeases {
     if (mode !== "none") return released;
     this.#mapOf(key).delete(key);
     this.#index.delete(key);
+    this.#shared.delete(key);
     if (!this.mayBeReleased(released)) this.#releasedNumbers.set(slotOfKey(key), released.number);
     return released;
   }
@@ -141,7 +148,7 @@ export class HeldLeases {
   /** Returns the slots in which this mount had leases. */
   clear(): Set<number> {
     const slots = new Set([...this.#slots.keys(), ...this.#inodes.keys()].map(slotOfKey));
-    for (const all of [this.#slots, this.#inodes, this.#index, this.#releasedNumbers]) all.clear();
+    for (const all of [this.#slots, this.#inodes, this.#index, this.#shared, this.#releasedNumbers]) all.clear();
     return slots;
   }
 
