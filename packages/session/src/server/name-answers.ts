@@ -4,7 +4,7 @@
  * The last holder has released the name behind its commands. So the state has the answer, whatever
  * is on its way for other names of the directory.
  */
-import { isLeaseToWrite, isSlotKey } from "@cfs/core";
+import { isDefect, isLeaseToWrite, isSlotKey } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Name, WantedLease } from "@cfs/core";
 import { isRecordLocked, nameCookie, nameKeyOf } from "@cfs/namespace";
 import type { Dirent, Inode } from "@cfs/namespace";
@@ -96,13 +96,27 @@ export class NameAnswers {
     // A reader that misses names waits for a writer, and would take them away from it.
     const getsNext = sharing.leases.noteName(clientId, parent, isWriter) && (isWriter || first !== null);
     for (const name of getsNext ? next : []) {
-      const dirent = state.dirent(parent, name);
+      const dirent = this.#guessed(request, name);
+      if (dirent === "unreadable") break;
       // Here the work of another mount begins.
       if ((dirent === null) !== (first === null)) break;
       const granted = this.#takeIfFree(clientId, parent, name, isWriter);
       if (granted !== null) add(name, dirent, granted);
     }
     return { errno: 0, body: encodeNameReply(names, withInline), leases };
+  }
+
+  /** Damage must show before a lease is granted. An error would not tell the mount of its leases. */
+  #guessed({ parent, withInline }: NameRequest, name: Name): Dirent | null | "unreadable" {
+    const { shards } = this.#parts;
+    try {
+      const dirent = logOf(shards, parent).state.dirent(parent, name);
+      if (dirent !== null) findLog(shards, dirent.ino)?.state[withInline ? "inodeWithInline" : "inode"](dirent.ino);
+      return dirent;
+    } catch (reason) {
+      if (isDefect(reason)) throw reason;
+      return "unreadable";
+    }
   }
 
   /** Under a lease that the session has already, its own changes may still be on their way. */

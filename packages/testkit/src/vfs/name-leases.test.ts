@@ -2,9 +2,9 @@
 import { CfsError, isNameKey, rootInode, slotOfKey } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { nameKeyOf } from "@cfs/namespace";
+import { KvState, nameKeyOf } from "@cfs/namespace";
 import type { CachedVfsSettings } from "@cfs/vfs";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MemoryServer } from "../memory-server.ts";
 import { Simulation } from "../sim/engine/simulation.ts";
 import { ada, Mounted, newDirectory, newFile, root, turn, whileTimePasses } from "./fixture.ts";
@@ -163,6 +163,18 @@ test("a series gets no name that another mount has, and ends at one that exists"
     expect(heldOf(one, directory, "4", "5", "6", "7")).toEqual(["4", "6"]);
     other.remote.resume();
     for (const name of "57") expect(await codeOf(() => one.make(name, newFile, directory))).toBe("EXISTS");
+  }));
+
+test("a series ends at a damaged name, and the sound ones still work", () =>
+  sharing(async (directory, one, other) => {
+    const dirent = Reflect.get(KvState.prototype, "dirent");
+    using _damage = vi.spyOn(KvState.prototype, "dirent").mockImplementation(function (this: KvState, parent, name) {
+      if (name === "6") throw new CfsError("CORRUPT", "a name cannot be decoded");
+      return dirent.call(this, parent, name);
+    });
+    await beginSeries(one, directory);
+    expect(heldOf(one, directory, "4", "5", "6", "7")).toEqual(["4", "5"]);
+    expect(await codeOf(() => other.make("5", newFile, directory))).toBe("done");
   }));
 
 test("a mount whose guess another one wants gives all guesses back, and stops guessing", () =>
