@@ -36,6 +36,8 @@ export interface CacheTrail {
   readonly after: CacheChanges;
   readonly directories: readonly (readonly [InodeNumber, CacheChanges])[];
   readonly moves: readonly CacheMove[];
+  /** Of the moves that the list lacks. They may have gone to any cache. */
+  readonly strayKib: number;
 }
 
 /** Of each list of a trail. */
@@ -58,7 +60,8 @@ export class CacheCounters {
   readonly caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #record: RecordCache<KvKey, CacheChanges | null>;
   readonly #areKept: () => boolean;
-  #trail: { before: CacheChanges; directories: Map<InodeNumber, CacheChanges>; moves: Map<string, CacheMove> } | null = null;
+  #trail: { before: CacheChanges; directories: Map<InodeNumber, CacheChanges>; moves: Map<string, CacheMove>; strayKib: number } | null =
+    null;
 
   constructor(kv: Pick<OrderedKv, "get">, areKept: () => boolean) {
     this.#areKept = areKept;
@@ -73,12 +76,13 @@ export class CacheCounters {
   /** Since the last call. */
   takeTrail(): CacheTrail {
     const [trail, after] = [this.#trail, this.changes];
-    this.#trail = { before: after, directories: new Map(), moves: new Map() };
+    this.#trail = { before: after, directories: new Map(), moves: new Map(), strayKib: 0 };
     return {
       before: trail?.before ?? after,
       after,
       directories: [...(trail?.directories ?? [])],
       moves: [...(trail?.moves.values() ?? [])],
+      strayKib: trail?.strayKib ?? 0,
     };
   }
 
@@ -100,6 +104,7 @@ export class CacheCounters {
     const { kib = 0, hasDirectory = false } = moves.get(name) ?? {};
     if (moves.size < entriesMax || moves.has(name))
       moves.set(name, { from, to, kib: kib + Math.ceil(allocatedBytes / 1024), hasDirectory: hasDirectory || entryCount > 0 });
+    else this.#trail.strayKib += Math.ceil(allocatedBytes / 1024);
   }
 
   #add(directory: InodeNumber | undefined, changes: CacheChanges): void {

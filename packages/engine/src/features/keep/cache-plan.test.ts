@@ -30,7 +30,7 @@ class Bed {
         return found;
       },
       remove: async (chosen) => chosen.filter(({ ino }) => this.files.delete(ino) && ++this.marks.names > 0),
-      trails: async () => [{ shard: 1, settings: 1, before: this.marks, after: this.marks, directories: [], moves: [] }],
+      trails: async () => [{ shard: 1, settings: 1, before: this.marks, after: this.marks, directories: [], moves: [], strayKib: 0 }],
       savedWalks: () => this.#saved,
       saveWalks: async (amounts) => void (this.#saved = amounts),
     };

@@ -1,8 +1,8 @@
 /**
  * Finds out in which cache the changes were, so that a write to one costs no walk of another.
  *
- * Invariant: a change counts for all caches, unless a trail proves that it was in another one. So a
- * lost, full or repeated trail only makes a walk come sooner.
+ * Invariant: a change counts for all caches, unless a trail proves that it was in another one. A rename
+ * between caches that no trail shows waits for the next walk.
  */
 import { inParallel, isDefect, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
@@ -48,12 +48,13 @@ export class CacheTrails {
       if (root !== undefined) byRoot.set(root, sumOf([changes, byRoot.get(root) ?? none]));
     }
     const crossings = moves.filter(({ from, to }) => rootOf.has(from) && rootOf.get(from) !== rootOf.get(to));
+    const strayKib = trails.reduce((sum, trail) => sum + trail.strayKib, 0);
     return (walked) => {
       const arrivals = crossings.filter(({ to }) => rootOf.get(to) === walked.root);
       // Nobody knows how much a directory has brought along.
       if (arrivals.some(({ hasDirectory }) => hasDirectory)) return null;
       const others = sumOf([none, ...[...byRoot].flatMap(([root, changes]) => (root === walked.root ? [] : changes))]);
-      const grownKib = arrivals.reduce((sum, { kib }) => sum - kib, walked.grownKib + others.grownKib);
+      const grownKib = arrivals.reduce((sum, { kib }) => sum - kib, walked.grownKib + others.grownKib - strayKib);
       return { ...walked, names: walked.names + others.names, resizes: walked.resizes + others.resizes, grownKib };
     };
   }
