@@ -152,7 +152,7 @@ export class Coordinator {
     if (this.#licences?.term !== replicas.term) this.#licences = new Licences(replicas, clock);
     // Otherwise the first beat of a new coordinator could begin a move that the second takes back.
     this.#voterCount.refresh();
-    const offers = await this.#offers(epoch);
+    const [offers] = await Promise.all([this.#offers(epoch), this.#voterCount.settle()]);
     this.#parts.time.decide(replicas.self, this.#up, offers.values());
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
@@ -454,6 +454,6 @@ export class Coordinator {
     this.#isClosed = true;
     this.#round?.ended.resolve("this node stops");
     this.#parts.replicas.endWaits();
-    await Promise.all([this.#beats.close(), this.#runs.close(), this.#voterCount.close()]);
+    await Promise.all([this.#beats.close(), this.#runs.close(), this.#voterCount.settle()]);
   }
 }

@@ -61,7 +61,8 @@ export class VoterCount {
       .finally(() => (this.#reading = null));
   }
 
-  async close(): Promise<void> {
+  /** Resolves when no read of the settings is under way. */
+  async settle(): Promise<void> {
     await this.#reading;
   }
 }
