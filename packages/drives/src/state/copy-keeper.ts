@@ -20,7 +20,7 @@ import type { StateCopies } from "./state-copies.ts";
 
 export interface CopyKeeperParts {
   readonly log: Pick<FileGroupLog, "place" | "permitOneCopy" | "files" | "totalBytes" | "durableIndex">;
-  readonly store: Pick<MirroredKv, "directories" | "prefer" | "isPatient">;
+  readonly store: Pick<MirroredKv, "directories" | "prefer" | "isPatient" | "flush">;
   readonly stateCopies: StateCopies;
   /** The drives in service. */
   readonly open: readonly Drive[];
@@ -78,6 +78,8 @@ export class CopyKeeper {
     const { log, store, open, isWell } = this.#parts;
     const isSteady = request.leavingIds.length === 0 && open.every(({ driveId }) => isWell(driveId));
     const isPermitted = request.permitsOneCopy && isSteady;
+    // What waits has a timer of 20 s. A store that fails reports that by itself.
+    if (store.isPatient && !isPermitted) store.flush({ sync: true }).catch(() => undefined);
     store.isPatient = isPermitted;
     await Promise.all([log.permitOneCopy(isPermitted), this.#step(request)]);
   }
