@@ -5,7 +5,7 @@
  * clock. A call to another node takes a millisecond, and reaches its engine or a stand-in.
  */
 import { mock } from "node:test";
-import { assert, CfsError, ownVersion, pause, silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { assert, CfsError, ownVersion, pause, silentLogger, systemClock, smallBudget, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
 import { NodeCalls } from "@cfs/testkit/scale";
@@ -84,6 +84,8 @@ function absentParts(engine: OpenEngine): object {
     tier: { lead: null, settings: null },
     webhooks: { list: [] },
     loopWatch: {},
+    budget: smallBudget,
+    stateMemory: { cacheUsedBytes: 0 },
     trust: () => null,
     fatal: () => null,
     lostMajority: () => null,
