@@ -1,6 +1,6 @@
 /**
- * Opens what a node stands on, in order: its log, its drives, the links to other nodes, the replicas,
- * and the upkeep of the drives.
+ * Opens what a node stands on, in order: its log, its drives, the links to other nodes, the
+ * replicas, and the upkeep of the drives.
  */
 import { JournalMarks, PeerLinks } from "@cfs/cluster";
 import { CfsError, ownVersion } from "@cfs/core";

@@ -6,7 +6,6 @@ import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber, Name, NewNamesAnswer } from "@cfs/core";
 import { decodeInode, readInode, readKind, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
-import type { FetchedName } from "@cfs/vfs";
 
 /** An empty reply with this id confirms the message `closed`. Requests count from 1. */
 export const closedReplyId = 0;
@@ -51,8 +50,15 @@ export function decodeDirentReply(body: Uint8Array): ListedInode | null {
   return found;
 }
 
+/** It is true while the mount has the lease with this number. */
+interface LeasedName {
+  readonly name: Name;
+  readonly leaseNumber: number;
+  readonly found: ListedInode | null;
+}
+
 /** Names of a shared directory, each | number of its lease v | exists u8 | entry, or name |. */
-export function encodeNameReply(names: readonly FetchedName[], withInline: boolean): Uint8Array {
+export function encodeNameReply(names: readonly LeasedName[], withInline: boolean): Uint8Array {
   const writer = shared.begin();
   for (const { name, leaseNumber, found } of names) {
     const isFull = writer.length + names.length * direntBytesMax > pageBytesMax;
@@ -62,9 +68,9 @@ export function encodeNameReply(names: readonly FetchedName[], withInline: boole
   return writer.take();
 }
 
-export function decodeNameReply(body: Uint8Array): FetchedName[] {
+export function decodeNameReply(body: Uint8Array): LeasedName[] {
   const reader = new ByteReader(body, "name reply");
-  const names: FetchedName[] = [];
+  const names: LeasedName[] = [];
   while (reader.remaining > 0) {
     const leaseNumber = reader.varint();
     const found = reader.u8() === 0 ? null : decodeListed(reader);

@@ -106,7 +106,9 @@ export class NameAnswers {
     return { errno: 0, body: encodeNameReply(names, withInline), leases };
   }
 
-  /** Damage must show before a lease is granted. An error would not tell the mount of its leases. */
+  /**
+   * Damage must show before a lease is granted. An error would not tell the mount of its leases.
+   */
   #guessed({ parent, withInline }: NameRequest, name: Name): Dirent | null | "unreadable" {
     const { shards } = this.#parts;
     try {

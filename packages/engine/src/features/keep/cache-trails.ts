@@ -1,8 +1,8 @@
 /**
  * Finds out in which cache the changes were, so that a write to one costs no walk of another.
  *
- * Invariant: a change counts for all caches, unless a trail proves that it was in another one. A rename
- * between caches that no trail shows waits for the next walk.
+ * Invariant: a change counts for all caches, unless a trail proves that it was in another one. A
+ * rename between caches that no trail shows waits for the next walk.
  */
 import { inParallel, isDefect, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
