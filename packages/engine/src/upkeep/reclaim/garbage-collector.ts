@@ -18,12 +18,12 @@ import { segmentQueue } from "./queue-cursor.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { ShardWaste } from "./shard-waste.ts";
 import type { Offer, ShardWasteParts } from "./shard-waste.ts";
-import { footprintOf, gradeMinOf, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
+import { footprintOf, gradeMinOf, ownShareOf, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
 import type { SpaceFigures } from "./waste-rules.ts";
 import { WasteSearch } from "./waste-search.ts";
 
 export interface GarbageCollectorParts extends ShardWasteParts {
-  readonly shards: Pick<Shards, "list" | "map" | "team" | "usage" | "segment" | "hasSegment">;
+  readonly shards: Pick<Shards, "list" | "count" | "map" | "team" | "usage" | "segment" | "hasSegment">;
   readonly compactor: Pick<Compactor, "isResting" | "compactForGain" | "hasSpace" | "segmentsPerTurn">;
   readonly journal: Pick<JournalWaste, "comingBytes" | "trim">;
   readonly walk: Pick<ReferenceWalk, "pageCount">;
@@ -120,9 +120,9 @@ export class GarbageCollector {
     const { freeBytes, drives } = capacity.report;
     const leastReserveBytes = drives.reduce((least, { reserveBytes }) => Math.min(least, reserveBytes), Number.MAX_SAFE_INTEGER);
     const ownBytes = shards.list.reduce((sum, { state }) => sum + state.usage().fragmentBytes, 0);
+    const ownShare = ownShareOf(shards.list.length, shards.count, shards.team.present.length);
     return {
-      // A node knows only its own shards.
-      usedBytes: (ownBytes * shards.team.present.length * k) / (k + m),
+      usedBytes: ((ownBytes / ownShare) * k) / (k + m),
       availableBytes: capacity.availableBytes,
       freeBytes,
       reserveBytes: (leastReserveBytes * drives.length * k) / (k + m),

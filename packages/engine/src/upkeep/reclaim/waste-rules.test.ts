@@ -1,7 +1,17 @@
 import type { Segment } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import { expect, test } from "vitest";
-import { codeForGain, footprintOf, gradeMinOf, isCheaperAs, planJoin, sumOfLive, thinGrade, untouchedBytesOf } from "./waste-rules.ts";
+import {
+  codeForGain,
+  footprintOf,
+  gradeMinOf,
+  isCheaperAs,
+  ownShareOf,
+  planJoin,
+  sumOfLive,
+  thinGrade,
+  untouchedBytesOf,
+} from "./waste-rules.ts";
 
 const segmentOf = (liveBytes: number, storedBytes = liveBytes): Segment =>
   ({ k: 4, m: 2, liveBytes, fragmentBytes: 4096 * Math.ceil(storedBytes / 16_384), chunks: [{ storedBytes }] }) as Segment;
@@ -45,4 +55,9 @@ test.each([100, 1_500, 20_000, 100_000])("joins of appends of %i bytes waste lit
     expect(segments.reduce((sum, one) => sum + footprintOf(one), 0)).toBeLessThanOrEqual(2 * footprintOf(segmentOf(count * stepBytes)));
   }
   expect(copiedBytes).toBeLessThan(2 * 3_000 * footprintOf(segmentOf(stepBytes)));
+});
+
+test("a node that returns without shards makes the file system look no fuller", () => {
+  expect([2, 3].map((nodeCount) => ownShareOf(128, 256, nodeCount))).toEqual([0.5, 0.5]);
+  expect(ownShareOf(0, 256, 4)).toBe(0.25);
 });

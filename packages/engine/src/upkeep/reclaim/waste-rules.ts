@@ -23,6 +23,14 @@ const busyFactor = 8;
 /** Fewer segments are joined only if one of them is nearly all headers and padding. */
 const [joinedCountMin, crumbBytes] = [4, 8 << 10];
 
+/**
+ * The share of all data that a node takes its own shards for. It knows no others. After the return
+ * of a node, the others lead more than their part for a while.
+ */
+export function ownShareOf(ledCount: number, shardCount: number, nodeCount: number): number {
+  return Math.max(ledCount / shardCount, 1 / nodeCount);
+}
+
 /** At rest, a segment is copied if it is emptier than the file system. */
 export function gradeMinOf({ usedBytes, availableBytes }: SpaceFigures, isBusy: boolean): number {
   const freeShare = availableBytes / Math.max(1, usedBytes + availableBytes);
