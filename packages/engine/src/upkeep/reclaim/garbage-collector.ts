@@ -138,10 +138,12 @@ export class GarbageCollector {
   }
 
   async step(): Promise<void> {
-    const { writtenBytes, canEvict, compactor, store } = this.#parts;
+    const { writtenBytes, canEvict, compactor, store, capacity } = this.#parts;
+    // Until the drives of a node that has returned are measured, space looks shorter than it is.
+    const lacksDrives = (): boolean => store.planner.isAnyAway || capacity.report.drives.length < store.planner.writable.length;
     // A copy gains nothing while a node that is away keeps a part of its source.
     // A re-encoding that lacks space waits for the collector, and so must not hold it back.
-    const isTroubled = (): boolean => (this.#parts.isTroubled() && compactor.hasSpace) || store.planner.isAnyAway;
+    const isTroubled = (): boolean => (this.#parts.isTroubled() && compactor.hasSpace) || lacksDrives();
     const isBusy = writtenBytes() - this.#writtenBytes > quietBytes;
     this.#writtenBytes = writtenBytes();
     if (!this.#isClosed) this.#parts.journal.trim();
