@@ -58,11 +58,11 @@ make_archive() {
 }
 
 large_file() {
-  touch_memory 2500
+  touch_memory $((mib * 5 / 2))
   rm -f "$mount/w1.dat"
   step W1 "$workload" write "$mount/w1.dat" "$mib"
   drop_caches
-  touch_memory 1500
+  touch_memory $((mib * 3 / 2))
   step W2cold "$workload" read-back "$mount/w1.dat"
   step W2warm "$workload" read-back "$mount/w1.dat"
 }
