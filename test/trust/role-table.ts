@@ -8,7 +8,7 @@ const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin" | "none", readonly string[]>> = {
   all: words("enrol enrolByTicket enrolByIdentity renew keyring link nodeList loginBegin loginFinish logout"),
   viewer: words(`
-    status health events figures space top driveList encryptionStatus maintenanceList workerList timeShow upgradeShow
+    status health events figures busyTimes space top driveList encryptionStatus maintenanceList workerList timeShow upgradeShow
     hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
     policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
   `),
@@ -32,6 +32,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   `),
   none: words(`
     nodeJoin trustChange keyFetch keyAssume report openDrive rotateKey convertContainer rebuild sum verify history traffic mountTraffic
+    ownBusyTimes
   `),
 };
 

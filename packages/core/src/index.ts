@@ -155,6 +155,8 @@ export { blockNameBytes, blockNamesMax, namedBlockBytes } from "./block-names.ts
 export type { BlockName, BlockNames } from "./block-names.ts";
 export { rulesWithViewHolds, viewHoldMarginMs, viewHoldMs } from "./view-holds.ts";
 export { TokenBucket } from "./token-bucket.ts";
+export { BusyMeter } from "./busy-meter.ts";
+export type { BusyPart } from "./busy-meter.ts";
 export { HostMeter } from "./host-meter.ts";
 export type { HostFigures } from "./host-meter.ts";
 export { limitReaders, parseGrace, parseKeep, parseKeepDaily, problemOfLimits } from "./typed-changes.ts";

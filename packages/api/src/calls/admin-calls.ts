@@ -40,7 +40,7 @@ function fsckFindings({ problemsFound: badCount, problemsRepaired: repairedCount
 }
 
 /** Each node answers these for itself, also without a majority. The coordinator has the rest. */
-export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "nodeList" | "shutdown"> = {
+export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "busyTimes" | "nodeList" | "shutdown"> = {
   events: {
     role: "viewer",
     viewed: (reply) => ({ ...reply, events: reply.events.map(viewedEvent) }),
@@ -49,6 +49,7 @@ export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "nodeList" | "sh
     audit: null,
   },
   figures: { role: "viewer", viewed: hasNoNames, isInDashboard: true, timeoutMs: quickMs, audit: null },
+  busyTimes: { role: "viewer", viewed: hasNoNames, timeoutMs: quickMs, audit: null },
   // A tenant knows the servers anyway, and its dashboard needs them when one fails.
   nodeList: {
     role: "enrolled",

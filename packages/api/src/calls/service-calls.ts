@@ -46,6 +46,7 @@ const maintenanceCalls: Calls<MaintenanceService> = {
   history: { role: "node" },
   traffic: { role: "node" },
   mountTraffic: { role: "node" },
+  ownBusyTimes: { role: "node" },
 };
 
 function byPath<Name extends string>(service: Record<Name, { path: string }>, calls: Record<Name, Access>): [string, Access][] {

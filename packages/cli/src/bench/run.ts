@@ -11,11 +11,14 @@ import { join } from "node:path";
 import { CfsError, formatBytes } from "@cfs/core";
 import { fromNodeError } from "../node-error.ts";
 import { type FigureShape, figureOf } from "./figures.ts";
+import { type Limits, limitsBetween } from "./limits.ts";
 import { type BenchOptions, type Figure, type Job, type JobResult, blockBytes } from "./plan.ts";
+import type { Readings } from "./readings.ts";
 import { BenchWorkers } from "./workers.ts";
 
 export interface BenchParts {
   readonly signal: AbortSignal;
+  readonly readings: Readings;
   /** Called before each step with what it does. */
   readonly onStep: (name: string) => void;
   readonly onFigure: (figure: Figure) => void;
@@ -46,7 +49,7 @@ class Bench {
   readonly #parts: BenchParts;
   readonly #folder: string;
   readonly #workers: BenchWorkers;
-  readonly #figures: Figure[] = [];
+  readonly #figures: (Figure & Limits)[] = [];
 
   constructor(options: BenchOptions, parts: BenchParts, folder: string, workers: BenchWorkers) {
     this.#options = options;
@@ -55,7 +58,7 @@ class Bench {
     this.#workers = workers;
   }
 
-  async run(): Promise<readonly Figure[]> {
+  async run(): Promise<readonly (Figure & Limits)[]> {
     await this.#largeFile();
     const counts = this.#options.threadCount === 1 ? [1] : [1, this.#options.threadCount];
     for (const threads of counts) await this.#random("randomRead", "4 KiB random read", threads);
@@ -75,8 +78,8 @@ class Bench {
 
   async #step(shape: Omit<FigureShape, "how">, jobs: readonly Job[], how: (results: readonly JobResult[]) => string | null): Promise<void> {
     this.#parts.onStep(`${shape.name}, ${jobs.length === 1 ? "1 thread" : `${jobs.length} threads`}`);
-    const results = await this.#workers.run(jobs);
-    const figure = figureOf({ ...shape, how: how(results) }, results);
+    const { result, before, after } = await this.#parts.readings.around(() => this.#workers.run(jobs));
+    const figure = { ...figureOf({ ...shape, how: how(result) }, result), ...limitsBetween(before, after) };
     this.#figures.push(figure);
     this.#parts.onFigure(figure);
   }
@@ -124,7 +127,7 @@ class Bench {
 /**
  * Measures `options.path`. Leaves nothing behind; an aborted signal ends it within one operation.
  */
-export async function runBenchSteps(options: BenchOptions, parts: BenchParts): Promise<readonly Figure[]> {
+export async function runBenchSteps(options: BenchOptions, parts: BenchParts): Promise<readonly (Figure & Limits)[]> {
   const folder = join(options.path, `.cfs-bench-${process.pid}`);
   try {
     await checkSpace(options.path, options);

@@ -1,8 +1,11 @@
 /** `cfs bench PATH`: the well-known figures of any mounted file system. */
 import { performance } from "node:perf_hooks";
-import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
+import { limitText } from "../bench/limits.ts";
 import { type BenchOptions, type Figure, blockBytes, transferBytes } from "../bench/plan.ts";
+import { withReadings } from "../bench/readings.ts";
+import type { Readings } from "../bench/readings.ts";
 import { runBenchSteps } from "../bench/run.ts";
 import { countBetween, flag, parseDuration, parsePath, parseSize, UsageError, within } from "../input/parse.ts";
 import { right } from "../output/output.ts";
@@ -28,12 +31,17 @@ function row(figure: Figure): readonly string[] {
   return [figure.name, String(figure.threads), value, ...latencies, figure.how ?? ""];
 }
 
-export async function runBench(options: BenchOptions, ui: Ui): Promise<void> {
+export function runBench(options: BenchOptions, ui: Ui): Promise<void> {
+  return withReadings(options.path, ui.signal, (readings) => measure(options, readings, ui));
+}
+
+async function measure(options: BenchOptions, readings: Readings, ui: Ui): Promise<void> {
   const beganMs = performance.now();
   ui.print(`${options.path}: one file of ${formatBytes(options.sizeBytes)}, ${formatCount(options.fileCount)} small files for each thread`);
   const clear = ui.stderr.isTerminal ? "\r\u001B[K" : "";
   const figures = await runBenchSteps(options, {
     signal: ui.signal,
+    readings,
     onStep: (name) => {
       if (ui.stderr.isTerminal && !ui.isJson) ui.stderr.write(`${clear}${name} …`);
     },
@@ -42,9 +50,15 @@ export async function runBench(options: BenchOptions, ui: Ui): Promise<void> {
     },
   });
   const seconds = (performance.now() - beganMs) / 1000;
-  ui.result({ options, tookSeconds: seconds, figures }, () => {
+  ui.result({ options, tookSeconds: seconds, figures, notMeasured: [...readings.gaps] }, () => {
     const columns = ["step", ...["threads", "result", "p50", "p99", "max"].map(right), ""];
     ui.table(columns, figures.map(row));
+    ui.print("");
+    ui.table(
+      ["step", right("threads"), "limited by"],
+      figures.map((figure) => [figure.name, String(figure.threads), shownText(limitText(figure))]),
+    );
+    for (const gap of readings.gaps) ui.print(`${ui.paint("yellow", "!")} not measured: ${shownText(gap)}`);
     ui.print(ui.paint("dim", `took ${formatDuration(seconds)}; compare it only with figures of the same machine`));
   });
 }
@@ -60,7 +74,7 @@ interface BenchFlags {
 export function benchCommand(ui: Ui): Command {
   return newCommand({
     name: "bench",
-    description: "measure the speed of a mounted file system, or of the transports",
+    description: "measure the speed of a mounted file system and name its limit, or compare the transports",
     examples: [
       ["cfs bench ./mnt", "takes about 20 seconds and deletes its files"],
       ["cfs bench /tmp --size 1G --threads 16", "the local disk, for comparison"],

@@ -54,7 +54,7 @@ export function nodesOf({ replicas, isUp, shares, releaseOf }: Pick<OwnCallsPart
     }));
 }
 
-export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figures"> {
+export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figures" | "busyTimes"> {
   const { clock, logger, onShutdown } = parts;
   return {
     nodeList: async () => ({

@@ -3,9 +3,9 @@
  * the last minutes. It outlives the epochs, and answers without a majority.
  */
 import { maintenanceService } from "@cfs/api";
-import type { AdminService, MaintenanceService, MountTrafficReply, Reason } from "@cfs/api";
+import type { AdminService, BusyTimesReply, MaintenanceService, MountTrafficReply, Reason, ServerBusyTimes } from "@cfs/api";
 import type { EpochChange } from "@cfs/cluster";
-import { CfsError, LatencyFigures, Periodic, wallMs } from "@cfs/core";
+import { BusyMeter, CfsError, LatencyFigures, Periodic, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
@@ -35,17 +35,20 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
   readonly logger: Logger;
 }
 
-export type InsightMaintenance = Pick<Handlers<MaintenanceService>, "history" | "traffic" | "mountTraffic">;
+export type InsightMaintenance = Pick<Handlers<MaintenanceService>, "history" | "traffic" | "mountTraffic" | "ownBusyTimes">;
 
 const commitsLookMs = 2_000;
 const keepersMax = 5;
 const callTimeoutMs = 5_000;
+/** A server that hangs must not stretch the time between two readings of the others. */
+const busyTimeoutMs = 1_000;
 
 export class NodeInsight {
   readonly #parts: NodeInsightParts;
   readonly #calls: NodeCalls;
   readonly #traffic: Traffic;
   readonly #commitLooks: Periodic;
+  readonly #busy = new BusyMeter();
   readonly chronicle: Chronicle;
   readonly hosts: LastHosts;
   /** Mounts that read fragments of this node by themselves. */
@@ -142,11 +145,28 @@ export class NodeInsight {
     if (event !== null) this.chronicle.record(event);
   }
 
-  get ownCalls(): Pick<Handlers<AdminService>, "events" | "figures"> {
+  get ownCalls(): Pick<Handlers<AdminService>, "events" | "figures" | "busyTimes"> {
     return {
       events: (request, { signal }) => this.chronicle.events(request, signal),
       figures: ({ sinceMs, rangeMs }) => this.#traffic.figures(sinceMs, rangeMs),
+      busyTimes: () => this.#busyTimes(),
     };
+  }
+
+  async #ownBusyTimes(): Promise<ServerBusyTimes> {
+    const { clock, drives, replicas } = this.#parts;
+    await waitAtMost(clock, busyTimeoutMs / 2, this.#busy.follow(drives().map(({ path }) => path)));
+    return { node: replicas.self, parts: await this.#busy.read(process.pid), atMs: clock.monotonicMs() };
+  }
+
+  async #busyTimes(): Promise<BusyTimesReply> {
+    const { replicas, isUp } = this.#parts;
+    const others = this.#nodes.filter((node) => node !== replicas.self);
+    const ask = (node: number): Promise<ServerBusyTimes | null> =>
+      this.#calls.call(node, maintenanceService.ownBusyTimes, {}, busyTimeoutMs).catch(() => null);
+    const servers = (await Promise.all([this.#ownBusyTimes(), ...others.filter(isUp).map(ask)])).filter((one) => one !== null);
+    const answered = new Set(servers.map(({ node }) => node));
+    return { servers, missing: others.filter((node) => !answered.has(node)) };
   }
 
   /** Only of mounts that cannot report their load themselves. */
@@ -163,6 +183,7 @@ export class NodeInsight {
       history: (request) => this.chronicle.exchange(request),
       traffic: async ({ afterMs, rangeMs }) => ({ steps: this.#traffic.stepsAfter(afterMs, rangeMs), rangeMs }),
       mountTraffic: () => this.mountTraffic(),
+      ownBusyTimes: () => this.#ownBusyTimes(),
     };
   }
 
