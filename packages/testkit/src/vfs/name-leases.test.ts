@@ -84,6 +84,30 @@ test("a check of a path and other names wait for no other mount, and the kernel 
     one.remote.resume();
   }));
 
+test.each([
+  ["the name of a shared directory", false],
+  ["all of a directory that is only read now", true],
+])("the kernel keeps %s under a steady lease, and forgets it before a rename", (_, isCollected) =>
+  sharing(async (directory, one, other) => {
+    const cached = async (): Promise<boolean[]> => {
+      const { validity } = await other.vfs.lookup(rootInode, "all" as Name, root, true);
+      return [validity.entryMs > 0, validity.attributesMs > 0];
+    };
+    if (isCollected) await Promise.all([one.attributes(directory), other.attributes(directory)]);
+    expect(await cached()).toEqual([false, false]);
+    other.clock.advance(100);
+    expect(await cached()).toEqual([true, isCollected]);
+    expect(other.vfs.missingNameMs(directory)).toBe(0);
+    const forgotten: unknown[] = [];
+    other.vfs.onInvalidate = (what, done) => {
+      forgotten.push(what);
+      done?.();
+    };
+    await one.vfs.rename(rootInode, "all" as Name, rootInode, "moved" as Name, 0, root);
+    expect(forgotten).toContainEqual({ kind: "namesOf", ino: directory });
+  }),
+);
+
 test("an fsync of a directory that was opened before covers the names of other mounts", () =>
   sharing(async (directory, one, other) => {
     const { handle } = await other.vfs.openDirectory(directory, 0, root);

@@ -22,6 +22,8 @@ export interface HeldLease {
   /** This mount has had it before, and needs it again. */
   isRegained: boolean;
   tenure?: object | undefined;
+  /** From then on the kernel may cache a directory that others use too. */
+  steadyAtMs?: number | undefined;
 }
 
 /** `doubtful`: the lease may have been given back. It does not count, and the server must know. */
@@ -108,7 +110,7 @@ export class HeldLeases {
 
   set({ key, mode, number }: GrantedLease): HeldLease {
     const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false, usedAt: 0, isRegained: false };
-    if (held.mode !== mode) held.tenure = undefined;
+    if (held.mode !== mode) held.tenure = held.steadyAtMs = undefined;
     [held.mode, held.number] = [mode, number];
     this.#mapOf(key).set(key, held);
     if (!isSlotKey(key)) this.#index.add(key);

@@ -72,6 +72,9 @@ export interface LeasesParts extends GivingBack {
 const trustedMs = 3_600_000;
 const trusted: Validity = Object.freeze({ attributesMs: trustedMs, entryMs: trustedMs });
 const untrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: 0 });
+const nameTrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: trustedMs });
+/** A lease that has lasted two turns is not being passed back and forth. */
+const steadyMs = 100;
 
 interface Waiting {
   readonly operation: Operation;
@@ -202,10 +205,26 @@ export class Leases {
    * names that are missing in it.
    */
   validityOf(ino: InodeNumber): Validity {
+    return this.isHeld(ino) && !this.isContested(ino) ? this.#trust(ino, trusted) : untrusted;
+  }
+
+  /**
+   * Each path through a directory costs two requests while the kernel keeps nothing of it. So a
+   * steady lease is trusted although others use the directory. A shared one proves only its name.
+   */
+  validityOfDirectory(ino: InodeNumber): Validity {
+    const isShared = this.isShared(ino);
+    const held = isShared ? this.#held.get(ino) : this.#held.covering(ino, "read");
+    if (held === undefined || held.mode === "write" || !(isShared || this.isContested(ino))) return this.validityOf(ino);
+    const nowMs = this.#parts.clock.monotonicMs();
+    return nowMs < (held.steadyAtMs ??= nowMs + steadyMs) ? this.validityOf(ino) : this.#trust(ino, isShared ? nameTrusted : trusted);
+  }
+
+  #trust(ino: InodeNumber, validity: Validity): Validity {
     const slot = slotOfKey(ino);
-    if (!this.isHeld(ino) || this.isRecalled(ino) || this.#recalls.isSplitting(slot) || this.isContested(ino)) return untrusted;
+    if (this.isRecalled(ino) || this.#recalls.isSplitting(slot)) return untrusted;
     for (const held of [this.#held.get(slot), this.#held.get(ino)]) if (held !== undefined) held.isTrusted = true;
-    return trusted;
+    return validity;
   }
 
   /** The same for a file. The kernel keeps nothing under a lease that is about to end. */

@@ -37,7 +37,7 @@ interface Written {
 const blockBytes = 4096;
 
 export class Entries {
-  readonly #leases: Pick<Leases, "validityOf" | "validityOfFile">;
+  readonly #leases: Pick<Leases, "validityOf" | "validityOfDirectory" | "validityOfFile">;
   readonly #lazyAtimes: LazyAtimes;
   readonly #kernelOwnsTimes: boolean;
   readonly #written: Map<InodeNumber, Written> = new Map();
@@ -47,7 +47,7 @@ export class Entries {
   onStaleAttributes: (ino: InodeNumber, done?: () => void) => void = (_ino, done) => done?.();
 
   constructor(
-    parts: { readonly leases: Pick<Leases, "validityOf" | "validityOfFile">; readonly lazyAtimes: LazyAtimes },
+    parts: { readonly leases: Pick<Leases, "validityOf" | "validityOfDirectory" | "validityOfFile">; readonly lazyAtimes: LazyAtimes },
     { kernelOwnsTimes }: EntriesOptions,
   ) {
     this.#leases = parts.leases;
@@ -62,7 +62,7 @@ export class Entries {
    */
   of(inode: Inode): Entry {
     const { attributesMs, entryMs } =
-      inode.kind === "directory" ? this.#leases.validityOf(inode.ino) : this.#leases.validityOfFile(inode.ino);
+      inode.kind === "directory" ? this.#leases.validityOfDirectory(inode.ino) : this.#leases.validityOfFile(inode.ino);
     const written = this.#kernelOwnsTimes ? this.#written.get(inode.ino) : undefined;
     if (written !== undefined && !inode.isAllocatedStale) written.toldSizeBytes = inode.sizeBytes;
     if (isPrivilegedProgram(inode)) this.#privileged.add(inode.ino);
