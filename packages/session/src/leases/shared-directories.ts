@@ -13,11 +13,12 @@ const meetingsMin = 3;
 const pauseMs = 500;
 /** Without a change for so long, mounts get leases to read again, and may cache everything. */
 const quietMs = 2_000;
-/**
- * The sharing also ends after so many names in a row for which a mount was alone, or the last
- * change was so old.
- */
+/** Readers share only after so many changes. Else one mkdir slows all paths through its parent. */
+const changesMin = 2;
+/** The sharing also ends after so many names in a row for which a mount was alone. */
 const needlessNamesMax = 64;
+/** A name counts as so many of them if the last change was so old. */
+const readOnlyWeight = 8;
 const readOnlyMs = 250;
 const directoriesMax = 16_384;
 
@@ -29,6 +30,7 @@ interface Asker {
 interface Traffic {
   asker: ClientId | null;
   meetingCount: number;
+  changeCount: number;
   metMs: number;
   changedMs: number;
   needlessCount: number;
@@ -42,19 +44,21 @@ export class SharedDirectories {
     const traffic = this.#of(directory);
     const isOver = traffic.meetingCount < meetingsMin ? nowMs - traffic.metMs > pauseMs : nowMs - traffic.changedMs > quietMs;
     if (isOver) traffic.meetingCount = 0;
+    if (nowMs - traffic.changedMs > quietMs) traffic.changeCount = 0;
     if (isOver || traffic.asker !== session) traffic.meetingCount++;
-    if (isChange) traffic.changedMs = nowMs;
+    if (isChange) [traffic.changedMs, traffic.changeCount] = [nowMs, traffic.changeCount + 1];
     traffic.asker = session;
     traffic.metMs = nowMs;
-    return traffic.meetingCount >= meetingsMin && nowMs - traffic.changedMs <= quietMs;
+    return traffic.meetingCount >= meetingsMin && (isChange || traffic.changeCount >= changesMin);
   }
 
   /** A mount asks for a name of a shared directory. False: it should give the directory back. */
   goesOn(directory: LeaseKey, { isWriter, isAlone }: Asker, nowMs: number): boolean {
     const traffic = this.#of(directory);
     // A new leader of the shard has not seen the meetings.
-    if (isWriter) [traffic.changedMs, traffic.meetingCount] = [nowMs, meetingsMin];
-    traffic.needlessCount = isAlone || nowMs - traffic.changedMs > readOnlyMs ? traffic.needlessCount + 1 : 0;
+    if (isWriter) [traffic.changedMs, traffic.meetingCount, traffic.changeCount] = [nowMs, meetingsMin, changesMin];
+    if (nowMs - traffic.changedMs > readOnlyMs) traffic.needlessCount += readOnlyWeight;
+    else traffic.needlessCount = isAlone ? traffic.needlessCount + 1 : 0;
     if (traffic.needlessCount < needlessNamesMax) return true;
     [traffic.needlessCount, traffic.meetingCount, traffic.changedMs] = [0, 0, -Infinity];
     return false;
@@ -69,6 +73,7 @@ export class SharedDirectories {
     const traffic = this.#traffic.get(directory) ?? {
       asker: null,
       meetingCount: 0,
+      changeCount: 0,
       metMs: -Infinity,
       changedMs: -Infinity,
       needlessCount: 0,

@@ -1,0 +1,29 @@
+/** When the sharing of a directory begins and ends. */
+import { inodeNumber } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { expect, test } from "vitest";
+import { SharedDirectories } from "./shared-directories.ts";
+
+const [writer, ...readers] = ["a", "b", "c", "d"].map((letter) => letter.repeat(32)) as [ClientId, ...ClientId[]];
+const directory = inodeNumber(1, 4);
+
+test("readers share a directory after its second change, and not after the first", () => {
+  const directories = new SharedDirectories();
+  const round = (nowMs: number): boolean[] => [
+    directories.meet(writer, directory, true, nowMs),
+    ...readers.map((reader) => directories.meet(reader, directory, false, nowMs)),
+  ];
+  expect(round(0)).toEqual([false, false, false, false]);
+  expect(round(10)).toEqual([true, true, true, true]);
+  expect(round(10_000)).toEqual([false, false, false, false]);
+});
+
+test.each([
+  ["nobody changes the directory any more", { isWriter: false, isAlone: false }, 8],
+  ["one mount changes it alone", { isWriter: true, isAlone: true }, 64],
+])("the sharing ends when %s", (_, asker, nameCount) => {
+  const directories = new SharedDirectories();
+  directories.goesOn(directory, { isWriter: true, isAlone: false }, 0);
+  const answers = Array.from({ length: 100 }, () => directories.goesOn(directory, asker, 300));
+  expect(answers.indexOf(false) + 1).toBe(nameCount);
+});
