@@ -26,6 +26,11 @@ export interface RaftOptions {
   /** A learner that lacks no entry gets only one in so many of them. Default 1. */
   readonly learnerHeartbeatStride: number;
   /**
+   * A follower that has answered all it was sent gets a heartbeat only after so many ticks without
+   * an answer. Up to half of electionTicks, and not with leases. Default 1.
+   */
+  readonly settledTicks: number;
+  /**
    * Ask whether an election could be won before beginning it (thesis, section 9.6). Default true.
    */
   readonly preVote: boolean;
@@ -87,6 +92,7 @@ export const defaultOptions: Omit<RaftOptions, "id" | "applied"> = {
   electionTicks: 10,
   heartbeatTicks: 1,
   learnerHeartbeatStride: 1,
+  settledTicks: 1,
   floor: noFloor,
   preVote: true,
   checkQuorum: true,
@@ -117,6 +123,7 @@ export function completeOptions(given: Partial<RaftOptions> & { readonly id: Nod
   assert(inRange(options.heartbeatTicks, 1, 5_000), "heartbeatTicks is in range");
   assert(inRange(options.electionTicks, 2 * options.heartbeatTicks, 10_000), "electionTicks is in range");
   assert(inRange(options.learnerHeartbeatStride, 1, options.electionTicks / options.heartbeatTicks), "learnerHeartbeatStride is in range");
+  assert(inRange(options.settledTicks, 1, options.readMode === "lease" ? 1 : options.electionTicks / 2), "settledTicks is in range");
   assert(options.readMode !== "lease" || options.checkQuorum, "leases need checkQuorum");
   assert(inRange(options.clockDriftTicks, 0, Math.max(0, options.electionTicks - 3)), "clockDriftTicks is in range");
   const { leaseTicks, clockDriftTicks, electionTicks } = options;

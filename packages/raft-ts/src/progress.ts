@@ -35,6 +35,8 @@ export class Progress {
   isActive = false;
   /** Was heard from in the interval before that. */
   wasActive = false;
+  /** The leader's tick count at its last answer. */
+  heardTick = 0;
   /** The highest commit index that it was told in a way that it could use. */
   commitSent = 0;
   /** The last round of heartbeats that it answered. */

@@ -298,7 +298,7 @@ function tickLeader(core: Core, stretch: number): void {
   core.heartbeatElapsed++;
   if (core.heartbeatElapsed < core.options.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
-  broadcastHeartbeat(core, false, core.options.learnerHeartbeatStride);
+  broadcastHeartbeat(core, false, core.options.learnerHeartbeatStride, core.reads.length === 0 && core.transferTarget === nobody);
 }
 
 /**

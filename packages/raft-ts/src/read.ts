@@ -12,6 +12,7 @@ import { isVoter } from "./configuration.ts";
 import type { Core, PendingRead } from "./core.ts";
 import { type NodeId, nobody } from "./entry.ts";
 import type { HeartbeatReplyMessage, ReadIndexMessage, ReadIndexReplyMessage } from "./message.ts";
+import type { Progress } from "./progress.ts";
 import type { ReadResult } from "./ready.ts";
 
 const asked: ReadResult = { ok: true };
@@ -83,8 +84,22 @@ export function readsAfterCommit(core: Core): void {
   }
 }
 
-/** One heartbeat to everybody: keeps faith, carries the commit index, confirms reads. */
-export function broadcastHeartbeat(core: Core, isQuiesce: boolean, learnerStride = 1): void {
+/**
+ * An append keeps faith as a heartbeat does, and its answer counts for the check of the quorum.
+ * After that check everybody is asked at once, so a follower has the whole interval to answer.
+ */
+function isSettled(core: Core, { state, match, next, isActive, heardTick }: Progress): boolean {
+  const silentTicks = core.tickCount - heardTick;
+  if (silentTicks >= core.options.settledTicks || state !== "replicate" || !isActive) return false;
+  // Only the answer to a heartbeat shows that the last append was lost.
+  return next === match + 1 || silentTicks <= 1;
+}
+
+/**
+ * One heartbeat to everybody: keeps faith, carries the commit index, confirms reads. `isRoutine`:
+ * nothing waits for the answers.
+ */
+export function broadcastHeartbeat(core: Core, isQuiesce: boolean, learnerStride = 1, isRoutine = false): void {
   assert(core.isLeader, "only a leader sends heartbeats");
   core.round++;
   if (core.roundTicks[core.roundTicks.length - 1]?.tick !== core.tickCount) {
@@ -94,7 +109,9 @@ export function broadcastHeartbeat(core: Core, isQuiesce: boolean, learnerStride
   }
   const { id, term, round } = core;
   const beat = Math.floor(core.tickCount / core.options.heartbeatTicks);
-  for (const { node, match } of core.progress.values()) {
+  for (const progress of core.progress.values()) {
+    const { node, match } = progress;
+    if (isRoutine && isSettled(core, progress)) continue;
     if ((beat + node) % learnerStride !== 0 && match === core.log.lastIndex && !isVoter(core.configuration, node)) continue;
     const commit = core.rules.heartbeatCommit(match, core.log.commit);
     core.send({ type: "heartbeat", from: id, to: node, term, commit, round, quiesce: isQuiesce });
@@ -150,6 +167,7 @@ export function handleHeartbeatReply(core: Core, message: HeartbeatReplyMessage)
   if (!core.isLeader || progress === undefined) return;
   assert(message.round <= core.round, "nobody answers a round before it began");
   progress.isActive = true;
+  progress.heardTick = core.tickCount;
   progress.isProbeSent = false;
   progress.round = Math.max(progress.round, message.round);
   if (progress.match < core.log.lastIndex || progress.state === "probe") {

@@ -145,6 +145,7 @@ export function handleAppendReply(core: Core, message: AppendReplyMessage): void
   const progress = core.progress.get(message.from);
   if (!core.isLeader || progress === undefined) return;
   progress.isActive = true;
+  progress.heardTick = core.tickCount;
   // The first answer to an entry commits nothing, and should not cost the host a Ready.
   core.areAppendsDue ||= message.rejected || !hasAll(core, progress);
   if (message.rejected) {

@@ -6,7 +6,7 @@
  * the log decides which state counts, so a crash at any point leaves the old state or the new one.
  */
 import { assert, CfsError } from "@cfs/core";
-import { emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
+import { defaultOptions, emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
 import type { Entry, HardState, LogPosition, Raft, Ready, SnapshotMeta, SoftState } from "raft-ts";
 import { AppendPace } from "./append-pace.ts";
 import type { ReaderQueue } from "./backlog/backlog-reader.ts";
@@ -137,7 +137,9 @@ export class GroupReplica<Result> {
     const entryBytesMax = Math.min(parts.options.raft.entryBytesMax ?? dataBytesMax, dataBytesMax);
     const { wakefulGroup, raft } = parts.options;
     // The leader of that group appoints the other leaders at any moment, so they have no leases.
-    const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank, readMode: "quorum" as const } : {};
+    const isAppointed = wakefulGroup !== null && this.group !== wakefulGroup;
+    const settledTicks = Math.floor((raft.electionTicks ?? defaultOptions.electionTicks) / 2);
+    const patience = isAppointed ? { rank: othersRank, readMode: "quorum" as const, settledTicks } : {};
     const { appliedIndex: applied, floor = noFloor } = machine;
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
     const storage = raftStorage(entries, applied, this.catchUp.sources);

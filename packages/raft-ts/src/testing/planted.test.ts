@@ -49,9 +49,12 @@ describe("planted bugs", () => {
 });
 
 describe("storms with the right rules", () => {
-  test.each([{ readMode: "quorum" as const }, { readMode: "lease" as const }, { commitGate: true }])("are survived: %o", (raft) => {
-    let committed = 0;
-    for (let seed = 1; seed <= 100; seed++) committed += storm({ seed, steps: 3000, raft }).committed;
-    expect(committed).toBeGreaterThan(1000);
-  });
+  test.each([{ readMode: "quorum" as const }, { readMode: "lease" as const }, { commitGate: true }, { settledTicks: 2 }])(
+    "are survived: %o",
+    (raft) => {
+      let committed = 0;
+      for (let seed = 1; seed <= 100; seed++) committed += storm({ seed, steps: 3000, raft }).committed;
+      expect(committed).toBeGreaterThan(1000);
+    },
+  );
 });

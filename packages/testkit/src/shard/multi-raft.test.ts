@@ -92,6 +92,18 @@ test("a leader without a lease stays leader over a pause of its process", async 
   await bed.closeAll();
 });
 
+test("a group beside the wakeful one sends a fifth of the heartbeats", async () => {
+  const bed = await ShardBed.start({ driver: { quiesceTicks: 0, wakefulGroup: 1, raft: { readMode: "lease" } } });
+  await bed.createGroup(2);
+  await bed.elect(2);
+  await bed.ticks(20);
+  const { batchCount } = bed;
+  await bed.ticks(50);
+  // To two followers and back.
+  expect(bed.batchCount - batchCount).toBe(4 * 10);
+  await bed.closeAll();
+});
+
 test("groups with nothing to do have no timer and send nothing, and wake for work or a lost node", async () => {
   const bed = await ShardBed.start({ driver: { quiesceTicks: 5 } });
   await bed.createGroup(1);
