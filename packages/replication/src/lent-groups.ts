@@ -17,8 +17,19 @@ export interface LentGroupsParts<Result> extends Pick<MultiRaftParts<Result>, "l
   readonly take: (from: PeerId, item: PeerItem) => void;
 }
 
-/** A node that also leads busy groups ends each loan soon, and that must not cost it much. */
-const loansPerTick = 6;
+/**
+ * Own writes end each loan soon, and so do large messages. So loans cost credit. A tick earns one
+ * loan, and so do as many native entries as save the cost of one.
+ */
+const loansMax = 6;
+const entriesPerLoan = 2;
+/** A tick in which this node has proposed earns less: just enough to notice that loans pay. */
+const loansPerLeadingTick = 1 / 16;
+/**
+ * The journal notices a drive that hangs only after a loan. But each end costs a turn, and a frame
+ * in flight is written again while its leader waits.
+ */
+const loanTicksMax = 3;
 /** A group is busy for so long after its last entry. */
 const busyTicks = 2;
 
@@ -27,7 +38,10 @@ export class LentGroups<Result> {
   /** With the ticks that each has left. */
   readonly #busy: Map<GroupReplica<Result>, number> = new Map();
   readonly #lent: Map<GroupReplica<Result>, LentGroup> = new Map();
-  #loansLeft = loansPerTick;
+  #loansLeft = loansMax;
+  /** Ticks in a row that have found a loan. */
+  #lentTicks = 0;
+  #hasProposed = false;
 
   constructor(parts: LentGroupsParts<Result>) {
     this.#parts = parts;
@@ -38,25 +52,40 @@ export class LentGroups<Result> {
     if (this.#parts.peers.appends !== undefined) this.#busy.set(replica, busyTicks);
   }
 
+  noteProposal(): void {
+    this.#hasProposed = true;
+  }
+
   /** Takes all groups back, if this one is among them or none is named. */
   recall(replica?: GroupReplica<Result>): void {
     if (replica === undefined || this.#lent.has(replica)) this.#parts.log.recall?.();
   }
 
-  /** No loan lasts longer than a tick. So the journal notices a drive that hangs. */
+  has(replica: GroupReplica<Result>): boolean {
+    return this.#lent.has(replica);
+  }
+
   tick(): void {
-    this.recall();
-    this.#loansLeft = loansPerTick;
+    if (this.#lent.size === 0 || ++this.#lentTicks >= loanTicksMax) {
+      this.#lentTicks = 0;
+      this.recall();
+    }
+    this.#earn(this.#hasProposed ? loansPerLeadingTick : 1);
+    this.#hasProposed = false;
     for (const [replica, ticks] of this.#busy) {
       if (ticks > 1) this.#busy.set(replica, ticks - 1);
       else this.#busy.delete(replica);
     }
   }
 
+  #earn(loanCount: number): void {
+    this.#loansLeft = Math.min(loansMax, this.#loansLeft + loanCount);
+  }
+
   /** To be called when no group has work for a turn. */
   lend(): void {
     const { log, peers, placement } = this.#parts;
-    if (peers.appends === undefined || this.#busy.size === 0 || this.#lent.size > 0 || this.#loansLeft === 0) return;
+    if (peers.appends === undefined || this.#busy.size === 0 || this.#lent.size > 0 || this.#loansLeft < 1) return;
     for (const replica of this.#busy.keys()) {
       if (replica.underWay.length > 0) return this.#lent.clear();
       const { group, self, leader, term, desk } = replica;
@@ -73,6 +102,7 @@ export class LentGroups<Result> {
     for (const [at, [replica, { group, leader, peer, term, lastIndex }]] of lent.entries()) {
       const [commit = 0, gate = 0] = heard[at] ?? [];
       const entries = stored.get(group) ?? [];
+      this.#earn(entries.length / entriesPerLoan);
       if (entries.length === 0 && commit === 0) continue;
       const message = {
         type: "append",

@@ -230,6 +230,7 @@ export class MultiRaft<Result> {
       const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
       this.#turns.noteProposal(replica);
+      this.#lent.noteProposal();
       replica.pace.proposed(result.index, command.length, sizeBytes, options.isPlain === true || this.#isSpare(replica));
       return this.#proposed(replica, result, command.length + sizeBytes);
     });
@@ -425,6 +426,8 @@ export class MultiRaft<Result> {
     const [{ isFull }, stretch] = [this.#parts.log, stretchOf(this.#parts)];
     if (otherTicks > 0) this.#lent.tick();
     for (const replica of this.#awake) {
+      // Fewer ticks only make a follower wait longer before an election.
+      if (this.#lent.has(replica)) continue;
       const hasLease = replica.role === "leader" && !this.#isSpare(replica);
       for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick(stretch);
       if (isFull) replica.compact();

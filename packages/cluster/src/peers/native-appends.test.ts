@@ -13,7 +13,7 @@ import type { AppliedCommand, PeerItem } from "@cfs/replication";
 import { NetworkTransport } from "@cfs/rpc";
 import { RingIo, seededRandom } from "@cfs/storage";
 import type { OpenOptions } from "@cfs/storage";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { JournalMarks } from "./journal-marks.ts";
 import { PeerLinks } from "./peer-links.ts";
 
@@ -211,6 +211,66 @@ describe.skipIf(io.kind !== "io_uring")("a follower with native appends", { time
     const { appendCount, nativeCount } = bed.log.statistics.journal;
     expect(nativeCount).toBeGreaterThan(0);
     expect(appendCount).toBeLessThanOrEqual(groups.length + bed.sent[2].length);
+  });
+
+  test("keeps a loan for three ticks", async () => {
+    const bed = await new Bed().open();
+    await bed.writeNatively();
+    const areKnown = [1, 2, 3].map(() => {
+      bed.tick();
+      return bed.log.groups.get(2)?.lastIndex === bed.sent[2].length;
+    });
+    expect(areKnown).toEqual([false, false, true]);
+  });
+
+  test("lends as long as loans pay, and once in a tick when they do not", async () => {
+    const bed = await new Bed().open();
+    await bed.writeNatively();
+    const lend = vi.spyOn(bed.log, "lend");
+    /** Each round ends with a message that is too large for native code. */
+    const loansIn = async (roundCount: number, smallCount: number) => {
+      lend.mockClear();
+      for (let round = 0; round < roundCount; round++) {
+        bed.leader.send(2, bed.items(2, [20_000]));
+        await bed.settle();
+        await bed.write(smallCount);
+      }
+      return lend.mock.results.filter(({ value }) => value === true).length;
+    };
+    expect(await loansIn(10, 3)).toBeGreaterThanOrEqual(10);
+    await loansIn(7, 0);
+    bed.tick();
+    expect(await loansIn(4, 0)).toBe(1);
+  });
+
+  test("nearly stops loans that do not pay while its node leads a busy group", async () => {
+    const bed = await new Bed().open();
+    Object.assign(bed.applied, { 4: [] });
+    await bed.driver.createGroup(4, { voters: [2], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false });
+    bed.driver.campaign(4);
+    await expect.poll(() => bed.driver.status(4).appliedIndex).toBeGreaterThan(0);
+    const lend = vi.spyOn(bed.log, "lend");
+    for (let round = 0; round < 32; round++) {
+      await bed.driver.propose(4, Buffer.from("a"));
+      bed.tick();
+      await bed.write(1);
+    }
+    // Six were saved, and each may earn half of a further one.
+    expect(lend.mock.results.filter(({ value }) => value === true).length).toBeLessThanOrEqual(16);
+  });
+
+  test("appends natively in the reserve of a file whose successor is ready", async () => {
+    const bed = await new Bed().open();
+    // Frames have 8 KiB, and the reserve is the last 128 KiB of a file.
+    while (bed.log.statistics.frameBytes < 900 << 10) {
+      await bed.write(3);
+      bed.log.recall();
+    }
+    const { nativeCount } = bed.log.statistics.journal;
+    bed.tick();
+    await bed.write(6);
+    bed.log.recall();
+    expect(bed.log.statistics.journal.nativeCount).toBeGreaterThan(nativeCount);
   });
 
   test("votes by all that it acknowledged, and stores the new term", async () => {

@@ -369,7 +369,7 @@ export class FileGroupLog implements GroupLog {
     const isIdle = this.#flight.length + this.#waiting.length + this.#durableWaiters.length === 0 && this.#relocate === null;
     if (!isIdle || this.#broken !== null || this.#closing !== null) return false;
     return this.#journal.lend({
-      reserveBytes: reserveBytes(this.#fileBytes),
+      reserveBytes: this.#journal.space.isNextReady ? 0 : reserveBytes(this.#fileBytes),
       begin: (end) => appends.begin(end, groups, () => this.recall()),
       end: (target) => appends.end(target),
       onEnded: (records, news) => onEnded(adoptRecords(records, this.groups, this.#payloads), news),
