@@ -84,6 +84,9 @@ export interface TransactionsOptions {
 
 export const transactionsDefaults: TransactionsOptions = { pauseMs: 2, pauseMaxMs: 200, settleMs: 1_000 };
 
+/** The part of `settleMs` for which a prepared transaction is left to its home shard. */
+const freshPart = 0.9;
+
 /** One for each time that the node begins to serve the shard. */
 export class Transactions implements ShardAccess {
   readonly chains: Chains;
@@ -96,6 +99,8 @@ export class Transactions implements ShardAccess {
   /** Courses that go on without anybody waiting for them. */
   readonly #background: Set<Promise<void>> = new Set();
   readonly #pauses: Set<() => void> = new Set();
+  /** When this leader has prepared transactions, up to the next look or the one after it. */
+  readonly #preparedMs: Map<string, number> = new Map();
 
   #cancelSettle: (() => void) | null = null;
   /** Commands of clients that have ended without an outcome. */
@@ -283,6 +288,10 @@ export class Transactions implements ShardAccess {
     // Without a session here, a file that loses its last name would go although it is open.
     const clientId = command.type === "prepare" ? command.crossing.clientId : null;
     if (clientId !== null && this.#shard.state.session(clientId) === null) await propose({ type: "openSession", clientId });
+    if (command.type === "prepare") {
+      const nowMs = this.#parts.clock.monotonicMs();
+      for (const { id } of [command.crossing, ...(command.chained ?? [])]) this.#preparedMs.set(transactionText(id), nowMs);
+    }
     const { outcome } = await propose(command);
     return outcome;
   }
@@ -371,20 +380,25 @@ export class Transactions implements ShardAccess {
     this.#background.add(heard);
   }
 
-  /** Looks after a while whether a transaction has nobody who ends it. */
+  /**
+   * Looks after a while whether a transaction has nobody who ends it. It passes over fresh ones:
+   * a busy shard always has some, and each would cost a question and a log entry of its own.
+   */
   #settleLater(): void {
     if (this.#isClosed) return;
     this.#cancelSettle ??= this.#parts.clock.after(this.#options.settleMs, () => {
       this.#cancelSettle = null;
+      const freshSinceMs = this.#parts.clock.monotonicMs() - freshPart * this.#options.settleMs;
+      for (const [name, atMs] of this.#preparedMs) if (atMs <= freshSinceMs) this.#preparedMs.delete(name);
       const { prepared, decisions } = this.#shard.state.transactions();
-      if (prepared.length + decisions.length === 0) return;
-      this.#inBackground(this.settle());
+      if (prepared.length + decisions.length + this.#preparedMs.size === 0) return;
+      this.#inBackground(this.settle((id) => !this.#preparedMs.has(transactionText(id))));
       this.#settleLater();
     });
   }
 
   /** Ends transactions that nobody works on. At a start: when all shards of the node are there. */
-  async settle(): Promise<void> {
+  async settle(isDue: (prepared: TransactionId) => boolean = () => true): Promise<void> {
     const { prepared, decisions } = this.#shard.state.transactions();
     // A decision stays until its dark shards are back. The other shards ask for it by themselves.
     const left = decisions.filter(
@@ -392,7 +406,7 @@ export class Transactions implements ShardAccess {
     );
     // Each by itself: one may have to wait for a shard that is away.
     await Promise.all([
-      ...prepared.map(({ id }) => this.#follow(settle(this.#place.shard, id))),
+      ...prepared.filter(({ id }) => isDue(id)).map(({ id }) => this.#follow(settle(this.#place.shard, id))),
       ...left.map((decision) => this.#complete(decision)),
     ]);
   }

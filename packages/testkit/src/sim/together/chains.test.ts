@@ -1,5 +1,5 @@
 /** Commands that cross shards: what they wait for, and what is left of them after a crash. */
-import { Chains } from "@cfs/replication";
+import { Chains, Transactions } from "@cfs/replication";
 import { expect, test, vi } from "vitest";
 import { DarkSite } from "../dark/dark-site.ts";
 import { Simulation } from "../engine/simulation.ts";
@@ -45,6 +45,17 @@ test("so does a program that takes no time, and keeps all queues full", async ()
     expect(waits.commits, kind).toBeLessThanOrEqual(0.05);
   }
   await bed.run(() => bed.cluster.servers.check());
+});
+
+test("a shard does not ask about the transactions of a chain that is under way", async () => {
+  const bed = await WaitBed.open({ mountCount: 1, hasSendWindow: true });
+  const [kernel, shell] = [bed.kernel(0), new PathShell(bed.kernel(0).mounted.vfs)];
+  for (const name of "t0123") await bed.run(() => shell.mkdir(name).then(() => kernel.syncAll()));
+  bed.cluster.wires.delayUs = () => 20_000;
+  using fateOf = vi.spyOn(Transactions.prototype, "fateOf");
+  const publish = (at: number) => shell.write("t/new", "x").then(() => shell.rename("t/new", `${at % 4}/${at}`));
+  await bed.run(() => repeat(12, (round) => repeat(20, (at) => publish(20 * round + at)).then(() => kernel.syncAll())));
+  expect(fateOf).not.toHaveBeenCalled();
 });
 
 test("chains stay long where each takes more than a second", async () => {
