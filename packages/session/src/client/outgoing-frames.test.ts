@@ -20,3 +20,25 @@ test.each([
     expect(sentCount).toBe(count);
   }
 });
+
+test("a stream of commands leaves in larger batches until somebody waits", () => {
+  const clock = new ManualClock({ startMs: 0 });
+  const sentMs = new Set<number>();
+  const connection = { queuedBytes: 0, send: () => sentMs.add(clock.monotonicMs()) } as unknown as Connection;
+  const frames = new OutgoingFrames({ clock, logger: silentLogger }, connection);
+  const stream = (count: number, gapMs: number): number[] => {
+    const beganMs = clock.monotonicMs();
+    sentMs.clear();
+    for (let done = 0; done < count; done++) {
+      frames.sendLazily({ head: new Uint8Array(1), payload: [] });
+      for (let ms = 0; ms < gapMs; ms++) clock.advance(1);
+    }
+    return [...sentMs].map((atMs) => atMs - beganMs);
+  };
+  expect(stream(3, 20)).toEqual([15, 35, 55]);
+  expect(stream(250, 1)).toEqual([15, 115, 215]);
+  frames.hurry();
+  expect(stream(20, 1)).toEqual([15]);
+  frames.send({ head: new Uint8Array(1), payload: [] });
+  expect(stream(1, 20)).toEqual([15]);
+});

@@ -2,7 +2,8 @@
  * Frames on their way to one connection, in order.
  *
  * A command may wait a moment for company: one message, one turn of the server and one journal
- * write then serve many.
+ * write then serve many. A commit costs the servers more than a dozen commands. So the commands of
+ * a stream that nobody waits for stay longer.
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
@@ -10,6 +11,9 @@ import type { Connection, Frame } from "@cfs/rpc";
 
 /** How long a frame waits for company, milliseconds; and how much company is enough. */
 export const lazyMs = 15;
+/** The wait for so long after a batch of at least so many frames that nobody has asked for. */
+const streamMs = 100;
+const streamFramesMin = 4;
 const lazyBytesMax = 1 << 20;
 const lazyFramesMax = 256;
 /** How long after somebody waited for durability writes go out at once, milliseconds. */
@@ -41,6 +45,7 @@ export class OutgoingFrames {
   #sentCount = 0;
   #cancelLazy: (() => void) | null = null;
   #hurriedUntilMs = 0;
+  #streamsUntilMs = 0;
   /** The writes since the last wait for durability, and those before that wait. */
   #writeCount = 0;
   #earlierWriteCount = 0;
@@ -63,6 +68,7 @@ export class OutgoingFrames {
   send(frame: Frame, isOfBatch = false): void {
     if (this.#connection === null) return;
     this.#frames.push(frame);
+    this.#streamsUntilMs = 0;
     this.pump();
     if (!isOfBatch && ++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
@@ -83,13 +89,23 @@ export class OutgoingFrames {
     this.#lazyBytes += payloadBytes + frame.head.length;
     // Where somebody just waited for durability, the next write is likely to be waited for too.
     const isUrgent = payloadBytes > 0 && ++this.#writeCount === 1 && this.#parts.clock.monotonicMs() < this.#hurriedUntilMs;
-    if (this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.pump();
+    if (this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.#pumpBatch();
     else if (isUrgent) this.#pumpSoon();
-    else this.#cancelLazy ??= this.#parts.clock.after(lazyMs, () => this.pump());
+    else this.#cancelLazy ??= this.#parts.clock.after(this.#waitMs, () => this.#pumpBatch());
+  }
+
+  get #waitMs(): number {
+    return this.#parts.clock.monotonicMs() < this.#streamsUntilMs ? streamMs : lazyMs;
+  }
+
+  #pumpBatch(): void {
+    this.#streamsUntilMs = this.#frames.length >= streamFramesMin ? this.#parts.clock.monotonicMs() + streamMs : 0;
+    this.pump();
   }
 
   /** Somebody waits for durability. */
   hurry(): void {
+    this.#streamsUntilMs = 0;
     // A transaction of several writes should be one commit. Its last write would wait behind the
     // first.
     const isOneByOne = this.#writeCount <= 1 && this.#earlierWriteCount <= 1;
