@@ -166,3 +166,18 @@ test("a read from before the end of all leases holds up no recall", async () => 
   await clock.run(100);
   expect(released).toHaveLength(1);
 });
+
+test("soon after a conflict a writer's kernel keeps the attributes of a directory, but no names and no files", async () => {
+  const { leases, clock } = opened();
+  const kept = (): boolean[] => {
+    const { attributesMs, entryMs } = leases.validityOfDirectory(ino);
+    return [attributesMs > 0, entryMs > 0, leases.validityOfFile(ino).attributesMs > 0];
+  };
+  leases.granted([{ key: 4, mode: "write", number: 1 }]);
+  leases.contest(ino);
+  expect([...kept(), leases.isTrusted(4)]).toEqual([false, false, false, false]);
+  await clock.run(300);
+  expect([...kept(), leases.isTrusted(4)]).toEqual([true, false, false, true]);
+  await clock.run(10_000);
+  expect(kept()).toEqual([true, true, true]);
+});

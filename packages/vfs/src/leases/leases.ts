@@ -72,7 +72,16 @@ export interface LeasesParts extends GivingBack {
 const trustedMs = 3_600_000;
 const trusted: Validity = Object.freeze({ attributesMs: trustedMs, entryMs: trustedMs });
 const untrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: 0 });
-const nameTrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: trustedMs });
+/**
+ * What the kernel keeps of a directory that others use too. A shared lease proves only its name.
+ * A writer is the next to be recalled, and a name costs more to take back than attributes.
+ */
+const steadyValidity: Readonly<Record<HeldLease["mode"], Validity>> = {
+  none: untrusted,
+  shared: Object.freeze({ attributesMs: 0, entryMs: trustedMs }),
+  read: trusted,
+  write: Object.freeze({ attributesMs: trustedMs, entryMs: 0 }),
+};
 /** A lease that has lasted two turns is not being passed back and forth. */
 const steadyMs = 100;
 
@@ -210,14 +219,14 @@ export class Leases {
 
   /**
    * Each path through a directory costs two requests while the kernel keeps nothing of it. So a
-   * steady lease is trusted although others use the directory. A shared one proves only its name.
+   * steady lease is trusted although others use the directory.
    */
   validityOfDirectory(ino: InodeNumber): Validity {
     const isShared = this.isShared(ino);
     const held = isShared ? this.#held.get(ino) : this.#held.covering(ino, "read");
-    if (held === undefined || held.mode === "write" || !(isShared || this.isContested(ino))) return this.validityOf(ino);
+    if (held === undefined || !(isShared || this.isContested(ino))) return this.validityOf(ino);
     const nowMs = this.#parts.clock.monotonicMs();
-    return nowMs < (held.steadyAtMs ??= nowMs + steadyMs) ? this.validityOf(ino) : this.#trust(ino, isShared ? nameTrusted : trusted);
+    return nowMs < (held.steadyAtMs ??= nowMs + steadyMs) ? this.validityOf(ino) : this.#trust(ino, steadyValidity[held.mode]);
   }
 
   #trust(ino: InodeNumber, validity: Validity): Validity {
