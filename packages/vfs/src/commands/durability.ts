@@ -28,6 +28,10 @@ const chainedWindowBytes = 2048;
 
 /** Writes under stakes leave in groups of up to so many bytes, and each becomes durable at once. */
 const groupBytes = 2 << 20;
+/** Smaller writes join no group without a stake. */
+const groupedBytesMin = 64 << 10;
+/** Beyond this, a mount has full segments of a stream on their way. */
+const streamingBytes = 32 << 20;
 /** Smaller groups pass the log. That would slow the servers, and shrink the window again. */
 const stakedWindowBytesMin = 1 << 20;
 
@@ -196,7 +200,7 @@ export class Durability {
     this.#last = item;
     // The first writes of a group wait for the others, and so prove no rate.
     if (stakedIno === 0 || this.#windowBytes > Math.min(groupBytes, this.#windowBytesMax))
-      this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0);
+      this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0, stakedIno === 0 && memoryBytes >= groupedBytesMin);
     if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
     return seq;
   }
@@ -236,8 +240,9 @@ export class Durability {
     return new Promise((resolve, reject) => this.#roomWaiters.push({ seq: this.#lastSeq, resolve, reject }));
   }
 
-  /** Full groups leave by themselves. A hurry would send the rest through the log. */
+  /** Full groups leave by themselves. A hurry would cut the last one short, or have it logged. */
   #hurryForRoom(): void {
+    if (this.#windowBytes > streamingBytes) return;
     if (Math.min(this.#stakedBytes, this.#windowBytes) <= 2 * groupBytes) this.onWait?.();
   }
 

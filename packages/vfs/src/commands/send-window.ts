@@ -47,10 +47,11 @@ export class SendWindow {
     this.#clock = clock;
   }
 
-  /** `aheadAmount` includes the command. */
-  submitted(seq: number, aheadAmount: number, isInChain = false): void {
-    // A chain becomes durable at once. The next command has little ahead, and so proves no rate.
-    const provesMore = isInChain && aheadAmount > this.amount && this.#aheadAmount < this.amount / 2;
+  /** `aheadAmount` includes the command. `isInGroup`: it is a write that can share a segment. */
+  submitted(seq: number, aheadAmount: number, isInChain = false, isInGroup = false): void {
+    // A chain or a group becomes durable at once. The next command has little ahead, and so proves
+    // no rate.
+    const provesMore = (isInChain || isInGroup) && aheadAmount > this.amount && this.#aheadAmount < this.amount / 2;
     if (isInChain || this.#seq === 0) this.#commits = isInChain ? chainCommits : 1;
     if (this.#seq !== 0 && !provesMore) return;
     const nowMs = this.#clock.monotonicMs();
