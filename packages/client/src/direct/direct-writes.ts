@@ -9,16 +9,17 @@ import { BackOff, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { packSegment } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
-import { groupThresholds } from "@cfs/session";
+import { allottedBytesMax, groupThresholds } from "@cfs/session";
 import type { Allotment, GroupThresholds } from "@cfs/session";
 import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
 import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
 import type { BlockLink } from "./block-link.ts";
 import { BlockLinks } from "./block-links.ts";
 import type { BlockLinksParts } from "./block-links.ts";
+import { StreamAllotments } from "./stream-allotments.ts";
 
 export interface DirectWritesParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers">;
+  readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers" | "takesStreams" | "backlog">;
   /** For fragments. Reads would push these large buffers out of a shared pool. */
   readonly packMemory: PayloadPool;
   /** Default: packs on another thread. */
@@ -36,7 +37,7 @@ interface Packed {
 }
 
 /** File data that is being packed and stored, for all serving nodes together. */
-const busyBytesMax = 48 << 20;
+const busyBytesMax = 56 << 20;
 /** After a failure, writes go through the serving node. The time doubles if it is soon repeated. */
 const restMsMin = 1_000;
 const restMsMax = 64_000;
@@ -49,6 +50,7 @@ export class DirectWrites implements SegmentSender {
   /** Reads have streams of their own, because a node may pause these. */
   readonly #links: BlockLinks;
   readonly #packer: NativePacker;
+  readonly #allotments: StreamAllotments;
   readonly #budget = new ByteBudget(busyBytesMax);
   readonly #rests = new BackOff(restMsMin, restMsMax);
   #restEndsMs = Number.NEGATIVE_INFINITY;
@@ -67,6 +69,12 @@ export class DirectWrites implements SegmentSender {
       remote.clusterId,
       pack,
     );
+    this.#packer.outBytesMax = Infinity;
+    this.#allotments = new StreamAllotments(parts);
+  }
+
+  streamBytesOf(ino: InodeNumber): number {
+    return this.#allotments.bytesOf(ino);
   }
 
   get #isResting(): boolean {
@@ -78,7 +86,6 @@ export class DirectWrites implements SegmentSender {
   }
 
   send(segments: readonly Pieces[], signal: AbortSignal): Promise<(string | null)[]> {
-    const { remote } = this.#parts;
     const attempt = async <Result>(step: () => Promise<Result>): Promise<Result | null> => {
       try {
         return signal.aborted || this.#isResting ? null : await step();
@@ -88,15 +95,18 @@ export class DirectWrites implements SegmentSender {
       }
     };
     return this.#budget.run(bytesOf(segments.flat()), async () => {
-      const allotments = await Promise.all(segments.map((pieces) => attempt(() => remote.allot(inodeOf(pieces), bytesOf(pieces)))));
-      const packed: (Packed | null)[] = [];
-      for (const [at, allotment] of allotments.entries())
-        packed.push(allotment && (await attempt(() => this.#pack(segments[at] as Pieces, allotment))));
-      // Together, so that each node wakes once.
-      const pushed = packed.map((one) => one && this.#push(one, signal));
-      return Promise.all(
-        pushed.map(async (token, at) => (token === null ? null : attempt(() => this.#store(segments[at] as Pieces, token)))),
-      );
+      const allotments = await Promise.all(segments.map((pieces) => attempt(() => this.#allotments.take(pieces, signal))));
+      const waiting: { readonly pieces: Pieces; readonly packed: Packed | null }[] = [];
+      const stored: Promise<string | null>[] = [];
+      for (const [at, pieces] of segments.entries()) {
+        const allotment = allotments[at] ?? null;
+        waiting.push({ pieces, packed: allotment && (await attempt(() => this.#pack(pieces, allotment))) });
+        // Small segments leave together, so that each node wakes once.
+        if (at + 1 < segments.length && bytesOf(pieces) <= allottedBytesMax) continue;
+        const pushed = waiting.splice(0).map((one) => ({ ...one, token: one.packed && this.#push(one.packed, signal) }));
+        stored.push(...pushed.map(async ({ token, pieces: own }) => (token === null ? null : attempt(() => this.#store(own, token)))));
+      }
+      return Promise.all(stored);
     });
   }
 
@@ -130,6 +140,7 @@ export class DirectWrites implements SegmentSender {
   #rest({ message: reason }: CfsError): void {
     const { clock, logger } = this.#parts;
     if (this.#isResting) return;
+    this.#allotments.forget();
     if (clock.monotonicMs() >= this.#restEndsMs + calmMs) this.#rests.reset();
     this.#restEndsMs = clock.monotonicMs() + this.#rests.next();
     if (reason !== this.#lastReason) logger.info("large writes go through the serving node for a while", { reason });

@@ -16,3 +16,17 @@ test("three batches of the largest segments share one memory without overlap, an
   expect(memory.allocate(100).byteOffset).toBe(offsets[7]);
   expect(memory.allocate(100).buffer.byteLength).toBe(100);
 });
+
+test("a large segment takes free slots in a row, and gives all of them back", () => {
+  const memory = new PackMemory();
+  const [first, second] = [memory.allocate(100), memory.allocate(100)];
+  memory.release(first);
+  const [large, small, next] = [memory.allocate(11e6), memory.allocate(100), memory.allocate(100)];
+  expect(large.buffer).toBe(second.buffer);
+  expect(large.byteOffset).toBeGreaterThan(second.byteOffset);
+  expect(small.byteOffset).toBe(first.byteOffset);
+  expect(next.byteOffset).toBeGreaterThanOrEqual(large.byteOffset + large.length);
+  memory.release(large);
+  expect(memory.allocate(11e6).byteOffset).toBe(large.byteOffset);
+  expect(memory.allocate(100).byteOffset).toBeGreaterThan(next.byteOffset);
+});

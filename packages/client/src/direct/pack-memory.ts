@@ -1,8 +1,9 @@
 /**
  * Memory for the fragments of segments that a mount packs: slots of one size, in huge pages.
  *
- * A slot is backed on its first use and then kept. The slot that came back last is used first, so a
- * light load touches few. What fits no slot gets ordinary memory.
+ * A slot is backed on its first use and then kept. The lowest free slots are used first, so a light
+ * load touches few. The segment of a stream takes several in a row. What finds none gets ordinary
+ * memory.
  */
 import { hugeMemory } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
@@ -11,20 +12,27 @@ import type { PayloadPool } from "@cfs/rpc";
 const slotBytes = 3_712 << 10;
 /** Three batches of eight segments can be under way. */
 const slotCount = 24;
+const free = -1;
 
 export class PackMemory implements PayloadPool {
   /** Null until the first use, because a mount of a single server packs nothing. */
   #memory: Uint8Array | null = null;
-  readonly #freeSlots: number[] = Array.from({ length: slotCount }, (_, index) => slotCount - 1 - index);
+  /** For each slot the first one of its buffer, or `free`. */
+  readonly #owners: Int8Array = new Int8Array(slotCount).fill(free);
 
   allocate(lengthBytes: number): Uint8Array {
-    const slot = lengthBytes <= slotBytes ? this.#freeSlots.pop() : undefined;
-    if (slot === undefined) return new Uint8Array(lengthBytes);
+    const count = Math.max(1, Math.ceil(lengthBytes / slotBytes));
+    let freeCount = 0;
+    const slot = this.#owners.findIndex((owner) => (freeCount = owner === free ? freeCount + 1 : 0) === count) + 1 - count;
+    if (slot < 0) return new Uint8Array(lengthBytes);
+    this.#owners.fill(slot, slot, slot + count);
     this.#memory ??= hugeMemory(slotCount * slotBytes);
     return this.#memory.subarray(slot * slotBytes, slot * slotBytes + lengthBytes);
   }
 
   release({ buffer, byteOffset }: Uint8Array): void {
-    if (buffer === this.#memory?.buffer) this.#freeSlots.push(Math.floor((byteOffset - this.#memory.byteOffset) / slotBytes));
+    if (buffer !== this.#memory?.buffer) return;
+    const slot = Math.floor((byteOffset - this.#memory.byteOffset) / slotBytes);
+    for (let at = slot; this.#owners[at] === slot; at++) this.#owners[at] = free;
   }
 }

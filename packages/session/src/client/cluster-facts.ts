@@ -8,6 +8,7 @@ import {
   rulesWithRootFiles,
   rulesWithSharedWork,
   rulesWithStamps,
+  rulesWithStreams,
   rulesWithTraces,
   rulesWithWasteLists,
   shardOf,
@@ -32,6 +33,8 @@ export abstract class ClusterFacts extends SessionQueries {
   #awaitsSpace = false;
   protected mayRepeatClaims: boolean = false;
   hasChains = false;
+  /** All servers give open allotments. */
+  takesStreams = false;
   #knowsRootFiles = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
@@ -49,6 +52,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
     this.sharesWork = rulesVersion >= rulesWithSharedWork;
+    this.takesStreams = rulesVersion >= rulesWithStreams;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -72,6 +76,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
     this.hasChains ||= rulesVersion >= rulesWithChains;
+    this.takesStreams ||= rulesVersion >= rulesWithStreams;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }

@@ -5,7 +5,7 @@
  * leave as they are. Invariant: all frames leave in the order in which they came.
  */
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
-import type { Span } from "@cfs/core";
+import type { InodeNumber, Span } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
@@ -25,6 +25,8 @@ export interface SegmentSender {
   readonly groupBytesMin: number;
   /** Whether the write should join a group now. */
   takes(write: Pick<Write, "lengthBytes" | "isShared">): boolean;
+  /** How large the segments of a stream into the file may be. 0: as large as others. */
+  streamBytesOf?(ino: InodeNumber): number;
   /**
    * Stores segments of one serving node. Resolves with the token of each, or null for one that has
    * failed. `signal`: the connection has ended.
@@ -38,7 +40,7 @@ class Group extends WriteGroup<NumberedWrite & { readonly frame: TracedFrame }> 
   frames: readonly Frame[] | null = null;
 
   constructor(shard: number, sender: SegmentSender) {
-    super(shard, sender.groupBytesMin, allottedBytesMax);
+    super(shard, sender.groupBytesMin, allottedBytesMax, (ino) => sender.streamBytesOf?.(ino) ?? 0);
     this.sender = sender;
   }
 }
@@ -52,7 +54,13 @@ export interface Packable {
 
 /** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
 const batchGroups = 8;
-const batchesMax = 3;
+/** Two segments of a stream in 4+2. */
+const batchBytes = 14 << 20;
+const batchesMax = 4;
+/** A stream that has added nothing for so long has paused. */
+const streamPauseMs = 50;
+/** The group of a slow stream waits no longer than so many such periods. */
+const streamWaitsMax = 20;
 /** Each of many writers fills its group slowly, and together they would flood the log. */
 const sharedLazyMs = 1_000;
 
@@ -89,7 +97,7 @@ export class PackedWrites {
   add(seq: number, frame: Frame, { sender, command, shardCount }: Packable): void {
     if (command.lengthBytes > allottedBytesMax) return this.pass(frame, true);
     const shard = shardOf(command.ino, shardCount);
-    if (this.#open?.takes(shard, command.lengthBytes) === false) this.#seal();
+    if (this.#open?.takes(shard, command.lengthBytes, command) === false) this.#seal();
     if (this.#open === null) {
       this.#open = new Group(shard, sender);
       this.#queue.push(this.#open);
@@ -108,9 +116,13 @@ export class PackedWrites {
   }
 
   /** While batches are under way, the group loses no time by waiting. */
-  #endWait(): void {
-    if (this.#runningCount === 0) this.hurry();
-    else this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.#endWait());
+  #endWait(seenBytes = 0, streamWaitCount = 0): void {
+    const { clock } = this.#parts;
+    const { bytes = 0, isStream = false } = this.#open ?? {};
+    if (isStream && bytes > seenBytes && streamWaitCount < streamWaitsMax)
+      this.#cancelWait = clock.after(streamPauseMs, () => this.#endWait(bytes, streamWaitCount + 1));
+    else if (this.#runningCount === 0) this.hurry();
+    else this.#cancelWait = clock.after(lazyMs, () => this.#endWait(bytes, streamWaitCount));
   }
 
   #seal(): void {
@@ -123,16 +135,22 @@ export class PackedWrites {
     else group.frames = group.writes.map(({ frame }) => frame);
   }
 
+  /** How many of the ready groups fill a batch; 0 if all of them do not. */
+  get #fullBatchCount(): number {
+    let sumBytes = 0;
+    return 1 + this.#ready.findIndex(({ bytes }, at) => (sumBytes += bytes) >= batchBytes || at + 1 === batchGroups);
+  }
+
   #advance(isLazy: boolean): void {
     if (this.#stop.signal.aborted) return;
     while (this.#runningCount < batchesMax) {
-      if (this.#ready.length < batchGroups) {
+      if (this.#fullBatchCount === 0) {
         if (!this.#isDue && this.#runningCount > 0) break;
         if (this.#isDue) this.#seal();
         this.#isDue = false;
         if (this.#ready.length === 0) break;
       }
-      this.#store(this.#ready.splice(0, batchGroups)).catch((reason: unknown) =>
+      this.#store(this.#ready.splice(0, this.#fullBatchCount || batchGroups)).catch((reason: unknown) =>
         this.#parts.logger.error("sending stopped", { reason: CfsError.from(reason).message }),
       );
     }

@@ -14,7 +14,7 @@ import type {
   WatchEvent,
   WatchQuery,
 } from "@cfs/namespace";
-import { decodeAllotment } from "../format/allotment-format.ts";
+import { allottedBytesMax, decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
@@ -171,7 +171,7 @@ export abstract class SessionQueries {
   }
 
   async allot(ino: InodeNumber, lengthBytes: number): Promise<Allotment> {
-    return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes })).body);
+    return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes })).body, lengthBytes > allottedBytesMax);
   }
 
   async storeAllotted(ino: InodeNumber, token: string): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * An allotment permits a mount to pack one segment (docs/internals/direct-writes.md).
  *
- *   allotment   | token | segment v | k v | m v | k+m addresses |                  v = varint
+ *   allotment   | token | segment v | k v | m v | k+m addresses | bytes v, if open |     v = varint
  *   packed      | token | count v | for each write: seq v, length v, command |
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
@@ -12,6 +12,9 @@ import type { Write } from "@cfs/namespace";
 /** A segment of a mount has at most so many bytes of files, from at most so many writes. */
 export const allottedBytesMax: number = 2 << 20;
 export const allottedWritesMax = 32;
+/** The same for a stream. A request for more than `allottedBytesMax` gets an open allotment. */
+export const streamBytesMax: number = 16 << 20;
+export const streamWritesMax = 128;
 
 export interface Allotment {
   /** Names the segment until the log does. Nobody else can guess it. */
@@ -21,6 +24,8 @@ export interface Allotment {
   readonly m: number;
   /** HOST:PORT of the node for each fragment. */
   readonly addresses: readonly string[];
+  /** Only of an open allotment: it takes any length up to this one. */
+  readonly openBytes?: number | undefined;
 }
 
 /** `ino` is any file of the shard of the segment. */
@@ -43,18 +48,20 @@ export interface PackedMessage {
 
 const shared = new ByteWriter(1024);
 
-export function encodeAllotment({ token, segment, k, m, addresses }: Allotment): Uint8Array {
+export function encodeAllotment({ token, segment, k, m, addresses, openBytes }: Allotment): Uint8Array {
   const writer = shared.begin().latin1(token).varint(segment).varint(k).varint(m);
   for (const address of addresses) writer.utf8(address);
+  if (openBytes !== undefined) writer.varint(openBytes);
   return writer.take();
 }
 
-export function decodeAllotment(body: Uint8Array): Allotment {
+export function decodeAllotment(body: Uint8Array, isOpen: boolean): Allotment {
   const reader = new ByteReader(body, "allotment");
   const [token, segment, k, m] = [reader.latin1(), reader.varint(), reader.varint(), reader.varint()];
   const addresses = readList(reader, k + m, () => reader.utf8());
+  const openBytes = isOpen ? reader.varint() : undefined;
   reader.end();
-  return { token, segment, k, m, addresses };
+  return { token, segment, k, m, addresses, openBytes };
 }
 
 export function writePacked(writer: ByteWriter, { token, writes }: PackedMessage): ByteWriter {
@@ -68,7 +75,7 @@ export function writePacked(writer: ByteWriter, { token, writes }: PackedMessage
 
 export function readPacked(reader: ByteReader): PackedMessage {
   const [token, count] = [reader.latin1(), reader.varint()];
-  if (count === 0 || count > allottedWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${count} writes`);
+  if (count === 0 || count > streamWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${count} writes`);
   const writes = readList(reader, count, () => {
     const [seq, command] = [reader.varint(), decodeCommand(reader.bytes())];
     if (command.type !== "write" || command.source.kind !== "payload")

@@ -6,7 +6,8 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import { allottedBytesMax, encodeAllotment } from "../format/allotment-format.ts";
+import { rulesWithStreams } from "@cfs/namespace";
+import { allottedBytesMax, encodeAllotment, streamBytesMax } from "../format/allotment-format.ts";
 import type { AllotmentRequest, NumberedWrite } from "../format/allotment-format.ts";
 import type { AllottedSegment, MountSegments, PushedSegment } from "./ports.ts";
 import { logOf } from "./shard-logs.ts";
@@ -29,6 +30,7 @@ interface Entry {
 
 /** A mount has at most 64 MiB under way, in segments of at least 512 KiB. */
 const entriesMax = 160;
+const storedBytesMax = entriesMax * allottedBytesMax;
 /** A drain waits for a minute for segments without a record. */
 const lifeMs = 30_000;
 
@@ -56,20 +58,32 @@ export class Allotments {
     return new Uint8Array(0);
   }
 
-  #allot(ino: InodeNumber, rawBytes: number): Uint8Array {
+  #allot(ino: InodeNumber, wantedBytes: number): Uint8Array {
     const { shards, mountSegments, clock } = this.#parts;
-    logOf(shards, ino);
-    if (rawBytes > allottedBytesMax) throw new CfsError("INVALID", `${rawBytes} bytes do not fit a segment`);
-    if (this.#entries.size >= entriesMax) throw new CfsError("AGAIN", "the mount has too many segments that no command names");
-    const allotted = mountSegments.allot(ino, rawBytes);
+    const { state } = logOf(shards, ino);
+    if (wantedBytes > streamBytesMax) throw new CfsError("INVALID", `${wantedBytes} bytes do not fit a segment`);
+    if (wantedBytes > allottedBytesMax && (state.superblock()?.rulesVersion ?? 1) < rulesWithStreams)
+      throw new CfsError("AGAIN", "the shard does not have the rules for streams yet");
+    if (this.#entries.size >= entriesMax) this.#discardUnused();
+    const allotted = mountSegments.allot(ino, wantedBytes);
+    const rawBytes = allotted.openBytes ?? wantedBytes;
     const cancelExpiry = clock.after(lifeMs, () => this.#discard(allotted.token));
     this.#entries.set(allotted.token, { ino, rawBytes, allotted, cancelExpiry, state: "allotted" });
     return encodeAllotment(allotted);
   }
 
+  /** The end of each stream leaves allotments that the mount has asked for ahead. */
+  #discardUnused(): void {
+    const oldest = [...this.#entries.values()].find(({ state, allotted }) => state === "allotted" && allotted.openBytes !== undefined);
+    if (oldest === undefined) throw tooMany();
+    this.#discard(oldest.allotted.token);
+  }
+
   async #store(token: string): Promise<void> {
     const entry = this.#entries.get(token);
     if (entry?.state !== "allotted") throw new CfsError("AGAIN", "the allotment is used, or has ended");
+    const storedBytes = [...this.#entries.values()].reduce((sum, { state, rawBytes }) => sum + (state === "allotted" ? 0 : rawBytes), 0);
+    if (storedBytes + entry.rawBytes > storedBytesMax) throw tooMany();
     entry.state = "storing";
     this.#parts.space.spend(entry.rawBytes);
     entry.state = await entry.allotted.store().catch((reason: unknown) => {
@@ -120,4 +134,8 @@ export class Allotments {
   close(): void {
     for (const token of this.#entries.keys()) this.#discard(token);
   }
+}
+
+function tooMany(): CfsError {
+  return new CfsError("AGAIN", "the mount has too many segments that no command names");
 }

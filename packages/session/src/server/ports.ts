@@ -206,7 +206,10 @@ export interface AllottedSegment extends Allotment {
 }
 
 export interface MountSegments {
-  /** Throws if the mount should send its writes to this node. */
+  /**
+   * Throws if the mount should send its writes to this node. For more than `allottedBytesMax` the
+   * allotment is open, and may take less than that.
+   */
   allot(ino: InodeNumber, rawBytes: number): AllottedSegment;
 }
 

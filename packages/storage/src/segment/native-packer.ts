@@ -33,6 +33,8 @@ export class NativePacker implements SegmentPacker {
   readonly #pool: Pick<BufferPool, "takeOrWait" | "give">;
   readonly #clusterId: string;
 
+  /** Of the largest buffer that the pool gives. */
+  outBytesMax: number = bufferBytesMax;
   readonly #pack: typeof packSegment;
   readonly survey: typeof surveyChunks;
 
@@ -50,14 +52,14 @@ export class NativePacker implements SegmentPacker {
   }
 
   fits(pieces: readonly PackPiece[], { k, m }: Pick<PackTarget, "k" | "m">): boolean {
-    return packOutputBytes(nativePieces(pieces), k, m) <= bufferBytesMax;
+    return packOutputBytes(nativePieces(pieces), k, m) <= this.outBytesMax;
   }
 
   async pack(pieces: readonly PackPiece[], target: PackTarget): Promise<PackedSegment> {
     const native = nativePieces(pieces);
     const outBytes = packOutputBytes(native, target.k, target.m);
     // A drive can have been lost since the caller collected the pieces.
-    if (outBytes > bufferBytesMax && !target.isLarge)
+    if (outBytes > this.outBytesMax && !target.isLarge)
       throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
     const out = target.isLarge ? Buffer.allocUnsafeSlow(outBytes) : await this.#pool.takeOrWait(outBytes);
     try {

@@ -16,6 +16,7 @@ export interface ExpectedSegment {
   readonly segment: number;
   readonly k: number;
   readonly m: number;
+  /** Of an open allotment: the most that the segment may have. */
   readonly rawBytes: number;
   /** For the signatures. The mount does not know it. */
   readonly seed: Uint8Array;
@@ -32,7 +33,10 @@ export interface FragmentDigest {
 }
 
 /** 2 MiB from 32 writes have at most 160 chunks. */
-const tableBytesMax = 12 << 10;
+const tableBytesPerPart = 12 << 10;
+const partBytes = 2 << 20;
+/** 16 MiB of a stream have at most 384 chunks, from 128 writes. */
+const tableBytesMax = 40 << 10;
 const chunkBytesMax = 256 << 10;
 /** Each chunk has an entry of this size in the table, and less than a block of padding. */
 const chunkEntryBytes = 64;
@@ -45,14 +49,18 @@ export function digestOf(fragment: Uint8Array, expected: ExpectedSegment & { rea
   const payload = fragment.subarray(blockBytes);
   const isNamed = header.clusterId === clusterId && header.segment === segment && header.generation === 1 && header.index === index;
   if (!isNamed || header.k !== k || header.m !== m) throw wrong(expected, `fragment ${index} has the header of another one`);
-  const isTooLarge = tableBytes > tableBytesMax || segmentBytes > rawBytes + tableBytes + (tableBytes / chunkEntryBytes) * blockBytes;
-  if (isTooLarge || payload.length !== fragmentBytes || fragmentBytes !== fragmentBytesOf(segmentBytes, k))
+  if (isTooLarge(header, rawBytes) || payload.length !== fragmentBytes || fragmentBytes !== fragmentBytesOf(segmentBytes, k))
     throw wrong(expected, `fragment ${index} has a wrong size`);
   if (!nativeCodec.verifyBlocks(payload, header.checksums, 0, fragmentBytes / blockBytes))
     throw wrong(expected, `fragment ${index} has a wrong checksum`);
   const endBytes = segmentBytes - index * fragmentBytes;
   const tablePart = Buffer.from(payload.subarray(Math.max(0, endBytes - tableBytes), Math.max(0, endBytes)));
   return { fragmentBytes, segmentBytes, tableBytes, tableHash, tablePart, signature: fragmentSignature(payload, seed) };
+}
+
+function isTooLarge({ segmentBytes, tableBytes }: Pick<FragmentDigest, "segmentBytes" | "tableBytes">, rawBytes: number): boolean {
+  if (tableBytes > Math.min(tableBytesMax, tableBytesPerPart * Math.ceil(rawBytes / partBytes))) return true;
+  return segmentBytes > rawBytes + tableBytes + (tableBytes / chunkEntryBytes) * blockBytes;
 }
 
 /** Takes the digests of all k+m fragments. Throws CORRUPT. */
@@ -68,7 +76,7 @@ export function checkParity(digests: readonly FragmentDigest[], expected: Expect
 }
 
 /** Takes the digests of all k+m fragments. Throws CORRUPT, or NOT_SUPPORTED for another format. */
-export function checkedTable(digests: readonly FragmentDigest[], expected: ExpectedSegment): SegmentTable {
+export function checkedTable(digests: readonly FragmentDigest[], expected: ExpectedSegment, isOpen = false): SegmentTable {
   const bytes = Buffer.concat(digests.map(({ tablePart }) => tablePart));
   const hash = Buffer.allocUnsafe(32);
   blake3(bytes, hash);
@@ -77,7 +85,10 @@ export function checkedTable(digests: readonly FragmentDigest[], expected: Expec
     hash.equals(tableHash) && tableBytes === bytes.length && segmentBytes === table.dataBytes + tableBytes;
   if (table.segmentId !== expected.segment || !digests.every(agrees)) throw wrong(expected, "the headers do not fit the chunk table");
   const chunks = table.pieces.flatMap((piece) => piece.chunks);
-  if (chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0) !== expected.rawBytes || !chunks.every(isReadable))
+  const sumBytes = chunks.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
+  // Quotas count the writes, so the rest of an open allotment must not be padding.
+  if (digests.some((digest) => isTooLarge(digest, sumBytes))) throw wrong(expected, "it is larger than its chunks");
+  if ((isOpen ? sumBytes > expected.rawBytes : sumBytes !== expected.rawBytes) || !chunks.every(isReadable))
     throw wrong(expected, "the chunk table has wrong chunks");
   return table;
 }

@@ -171,6 +171,19 @@ export class Goals {
     return cheaper.hasOwnCode ? cheaper : safest;
   }
 
+  /** A segment of a stream is large enough for the wide code that the mover would give it later. */
+  forStream(ino: InodeNumber): Target {
+    const { state } = this.#parts.shards.ofInode(ino);
+    const { targets } = this.#parts.store.planner;
+    const [fresh, inode] = [this.fresh([{ ino }]), state.inode(ino)];
+    const [tree, ...others] = treesOfNames(inode);
+    if (inode === null || tree === null || others.length > 0 || !this.areKnownIn(state)) return fresh;
+    const wish = this.wishOf(this.settingOf(state, tree), false);
+    const now = targets.resting(wish);
+    const isFinal = now.hasOwnCode === true && isSameCode(now, targets.ideal(wish)) && now.driveClass === fresh.driveClass;
+    return isFinal && now.k > fresh.k && now.m >= fresh.m ? now : fresh;
+  }
+
   /** Whether the drives can give a copy of the segment's data as much parity as it has. */
   canCopy({ m, hasOwnCode }: Segment): boolean {
     const { layout, targets } = this.#parts.store.planner;

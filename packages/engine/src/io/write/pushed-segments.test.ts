@@ -30,9 +30,11 @@ async function push(
   client: SessionClient,
   piece: SegmentPiece,
   change?: (fragments: Uint8Array[]) => unknown,
+  askedBytes = lengthBytes,
 ): Promise<string> {
-  const { token, segment, k, m, addresses } = await client.allot(piece.ino, lengthBytes);
-  const packed = await new NativePacker(memory, client.clusterId).pack([piece], { id: segment, generation: 1, k, m });
+  const { token, segment, k, m, addresses } = await client.allot(piece.ino, askedBytes);
+  const packer = Object.assign(new NativePacker(memory, client.clusterId), { outBytesMax: Infinity });
+  const packed = await packer.pack([piece], { id: segment, generation: 1, k, m });
   const sizeBytes = packed.fragmentBytes + 4096;
   const fragments = addresses.map((_, index) => packed.fragments.slice(index * sizeBytes, (index + 1) * sizeBytes));
   await change?.(fragments);
@@ -107,4 +109,25 @@ test("a token works once, for its own mount and its own writes", async () => {
   await write(cluster, one, pieceOf(await bed.create()), await push(cluster, one, piece));
   expect([await bed.check(), bed.rejections, packedByServer.mock.calls.length]).toEqual([[], [], 3]);
   await vi.waitFor(async () => expect(kept()).toBe(6 * (await bed.segments()).length), soon);
+});
+
+test("an open allotment takes any length up to its own, and an exact one takes no other", async () => {
+  await using cluster = await ClusterBed.start(3, 600_000);
+  const { bed } = cluster;
+  const [client, piece] = [await bed.connect(), pieceOf(await bed.create())];
+  await write(cluster, client, piece, await push(cluster, client, piece, undefined, 16 << 20));
+  expect(await bed.check()).toEqual([]);
+  await expect(push(cluster, await bed.connect(), piece, undefined, lengthBytes + 1)).rejects.toThrow("wrong chunks");
+  // These drives are small, so the allotment ends at 2 MiB.
+  const large = { ...piece, lengthBytes: 3 << 20, views: [randomBytes(3 << 20)] };
+  await expect(push(cluster, client, large, undefined, 16 << 20)).rejects.toThrow("wrong size");
+});
+
+test("allotments that streams have left unused make way for new ones", async () => {
+  await using cluster = await ClusterBed.start(3, 600_000);
+  const [ino, client] = [await cluster.bed.create(), await cluster.bed.connect()];
+  const ask = (count: number, bytes: number) => Promise.all(Array.from({ length: count }, () => client.allot(ino, bytes)));
+  await ask(200, 16 << 20);
+  await ask(160, lengthBytes);
+  await expect(ask(1, lengthBytes)).rejects.toThrow("too many segments");
 });

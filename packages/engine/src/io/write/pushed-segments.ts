@@ -9,13 +9,16 @@ import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
 import { pushWaitMs, RemoteDrive } from "@cfs/drives";
 import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
+import { allottedBytesMax } from "@cfs/session";
 import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
 import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, whenStragglersAreLate } from "@cfs/storage";
 import type { ExpectedSegment, FragmentDigest, FragmentDrive, Target } from "@cfs/storage";
+import type { Goals } from "../placement/goals.ts";
 import { describeSegment } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
 
-export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "goals" | "unnamed" | "nextSegment" | "newStamp"> {
+export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "unnamed" | "nextSegment" | "newStamp"> {
+  readonly goals: Pick<Goals, "fresh" | "forStream">;
   readonly inbox: FragmentInbox;
   /** Where mounts reach a node; null if that is not known. */
   readonly addressOf: (node: number) => string | null;
@@ -27,6 +30,10 @@ export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | 
 const secretBytes = 16;
 /** A mount sends at most so many bytes for each byte of a file. That allows 4+3, and not 2+2. */
 const growthMax = 1.75;
+/** With its header, gaps and table, such a fragment fits a buffer of 2 MiB. */
+const streamFragmentBytes = 1.75 * (1 << 20);
+/** Full drives free the garbage of a segment only if their reserves can take a copy of it. */
+const streamReserveBytesMin = 128 << 20;
 
 export class PushedSegments implements MountSegments {
   readonly #parts: PushedSegmentsParts;
@@ -35,9 +42,12 @@ export class PushedSegments implements MountSegments {
     this.#parts = parts;
   }
 
-  allot(ino: InodeNumber, rawBytes: number): AllottedSegment {
+  allot(ino: InodeNumber, wantedBytes: number): AllottedSegment {
     const { store, goals, nextSegment, addressOf, random } = this.#parts;
-    const target = goals.fresh([{ ino }]);
+    const isOpen = wantedBytes > allottedBytesMax;
+    const isLarge = isOpen && this.#hasRoomForStreams;
+    const target = isLarge ? goals.forStream(ino) : goals.fresh([{ ino }]);
+    const rawBytes = Math.min(wantedBytes, Math.max(allottedBytesMax, isLarge ? target.k * streamFragmentBytes : 0));
     const layout = { k: target.k, m: target.m };
     if (layout.k + layout.m > growthMax * layout.k) throw unfit();
     const segment = nextSegment(ino);
@@ -49,10 +59,24 @@ export class PushedSegments implements MountSegments {
     const expected = { segment, ...layout, rawBytes, seed: secrets.subarray(secretBytes) };
     const places = drives.map(({ index }) => ({ drive: index, container: 1 }));
     if (addresses.length < layout.k + layout.m || store.planner.tolerance({ id: segment, ...layout, places }).nodes < 1) throw unfit();
-    return { token, segment, ...layout, addresses, store: () => this.#store(token, expected, drives, target) };
+    const openBytes = isOpen ? rawBytes : undefined;
+    return { token, segment, ...layout, addresses, openBytes, store: () => this.#store(token, expected, drives, target, isOpen) };
   }
 
-  async #store(token: string, expected: ExpectedSegment, drives: readonly FragmentDrive[], { hasOwnCode }: Target): Promise<PushedSegment> {
+  get #hasRoomForStreams(): boolean {
+    const { planner, rooms } = this.#parts.store;
+    return planner.writable.every(
+      ({ index }) => !rooms.fullnessOf(index).isTight && (rooms.measured.get(index)?.reserveBytes ?? 0) >= streamReserveBytesMin,
+    );
+  }
+
+  async #store(
+    token: string,
+    expected: ExpectedSegment,
+    drives: readonly FragmentDrive[],
+    { hasOwnCode }: Target,
+    isOpen: boolean,
+  ): Promise<PushedSegment> {
     const { store, unnamed } = this.#parts;
     const id = expected.segment as SegmentId;
     // A drain that has begun since the allotment knows nothing of this segment.
@@ -64,7 +88,7 @@ export class PushedSegments implements MountSegments {
     try {
       const receipts = await this.#inTime(storing, drives);
       const digests = receipts.map(({ digest }) => digest);
-      const { pieces } = checkedTable(digests, expected);
+      const { pieces } = checkedTable(digests, expected, isOpen);
       this.checkParity(digests, expected);
       const { fragmentBytes, segmentBytes } = digests[0] as FragmentDigest;
       const chunks = pieces.flatMap((one, piece) =>
