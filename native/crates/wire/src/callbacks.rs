@@ -4,7 +4,7 @@
 //! nghttp2. The other pointers are valid for their lengths, as nghttp2 documents.
 
 use crate::nghttp2::*;
-use crate::socket::RECORD_BYTES;
+use crate::records::RECORD_BYTES;
 use crate::state::{Event, State};
 use std::ffi::{c_int, c_void};
 use std::io::IoSlice;

@@ -7,12 +7,14 @@
 use crate::callbacks::{self, BODY, Call};
 use crate::nghttp2::*;
 use crate::sieve::{Request, Sieve};
-use crate::socket::{Failure, RECORD_BYTES, Socket};
+use crate::socket::{Failure, Input, Socket};
 use crate::state::{Event, State, Stream};
+use crate::window::{BUDGET, Window};
 use std::collections::VecDeque;
 use std::ffi::{CStr, c_int};
 use std::io::IoSlice;
 use std::ptr::{self, NonNull};
+use std::time::Instant;
 
 pub struct Settings {
     pub is_server: bool,
@@ -27,7 +29,10 @@ pub struct Session {
     /// It is valid until `drop`.
     handle: Handle,
     state: State,
-    record: Vec<u8>,
+    input: Input,
+    window: Window,
+    /// The windows of a stream and of the session, before they grow.
+    first_windows: (i32, i32),
     is_open: bool,
     /// The stream with a sieve. Its reader calls `receive` then, and `next_event` does not.
     sifted: Option<i32>,
@@ -37,8 +42,16 @@ pub struct Session {
 impl Session {
     pub fn new(socket: Socket, settings: &Settings) -> Self {
         let handle = callbacks::open(settings.is_server);
-        let mut session =
-            Self { handle, state: State::new(socket), record: vec![0; RECORD_BYTES], is_open: false, sifted: None, failure: None };
+        let mut session = Self {
+            handle,
+            state: State::new(socket),
+            input: Input::new(),
+            window: Window::new(settings.stream_window_bytes as usize, &BUDGET),
+            first_windows: (settings.stream_window_bytes as i32, settings.session_window_bytes),
+            is_open: false,
+            sifted: None,
+            failure: None,
+        };
         let entries = [
             Setting(ENABLE_PUSH, 0),
             Setting(MAX_CONCURRENT_STREAMS, settings.streams_max),
@@ -206,6 +219,7 @@ impl Session {
     /// Asks for a Pong event. Pings are regular, so each one also frees unused memory.
     pub fn ping(&mut self) {
         self.state.streams.values_mut().for_each(|stream| stream.inbox.trim());
+        self.state.socket.trim();
         // SAFETY: the handle is valid.
         unsafe { nghttp2_submit_ping(self.handle, 0, ptr::null()) };
     }
@@ -233,19 +247,26 @@ impl Session {
         }
         // SAFETY: the handle is valid.
         self.check(unsafe { nghttp2_session_consume(self.handle, id, count) });
+        if self.window.count(count, || (Instant::now(), self.state.socket.round_trip())) {
+            for (id, first) in [(id, self.first_windows.0), (0, self.first_windows.1)] {
+                let size = first.saturating_add(self.window.extra_bytes as i32);
+                // SAFETY: the handle is valid.
+                self.check(unsafe { nghttp2_session_set_local_window_size(self.handle, 0, id, size) });
+            }
+        }
     }
 
     /// Takes one step. Returns false when the socket has nothing more in this turn.
     pub fn receive(&mut self) -> bool {
-        match self.state.socket.read(&mut self.record) {
+        match self.state.socket.read(&mut self.input) {
             Ok(None) => return false,
-            Ok(Some(0)) => {}
-            Ok(Some(count)) => {
+            Ok(Some([])) => {}
+            Ok(Some(bytes)) => {
                 let mut call = Call { state: &mut self.state, id: 0, pieces: &mut [] };
-                // SAFETY: `call` outlives the callbacks, and the record has `count` bytes.
+                // SAFETY: `call` outlives the callbacks, which do not touch the input.
                 let result = unsafe {
                     nghttp2_session_set_user_data(self.handle, (&raw mut call).cast());
-                    nghttp2_session_mem_recv2(self.handle, self.record.as_ptr(), count)
+                    nghttp2_session_mem_recv2(self.handle, bytes.as_ptr(), bytes.len())
                 };
                 self.check(result as c_int);
             }

@@ -4,20 +4,22 @@
 //! more while the socket is blocked, which bounds the queue.
 //! Invariant: only reads report a failure. So the last bytes of a peer that has gone are not lost.
 
-use rustls::Connection;
-use std::collections::VecDeque;
+use crate::handshake::Handshake;
+use crate::records::{HEADER_BYTES, RECORD_BYTES, Records, SEALED_BYTES_MAX};
+use rustls::{AlertDescription, InvalidMessage};
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::ops::Range;
 use std::os::fd::{AsRawFd, RawFd};
+use std::time::Duration;
 
 /// One read takes at most this much. It fits into the second-level cache.
 const INPUT_BYTES: usize = 256 * 1024;
 /// Reads begin in the middle of a page. A large allocation begins 16 bytes into its page, and AMD
 /// processors copy from the start of a page to there at a quarter of their speed.
-const INPUT_BEGIN: usize = 2048 - 16;
-/// The content of one TLS record, at most.
-pub const RECORD_BYTES: usize = 16 * 1024;
+/// The start of a record that the last read has cut lies before that.
+const INPUT_BEGIN: usize = RECORD_BYTES + 2048 - 16;
+const _: () = assert!(INPUT_BEGIN >= SEALED_BYTES_MAX);
 /// Reads before others of the event loop get their turn.
 const READS_PER_TURN: usize = 8;
 
@@ -35,40 +37,55 @@ pub enum Failure {
     Malformed(&'static str),
 }
 
+enum Tls {
+    None,
+    Handshake(Box<Handshake>),
+    Open(Box<Records>),
+    /// Nothing is sent or delivered any more.
+    Failed(rustls::Error),
+}
+
+/// What was received. Records are decrypted where they lie.
+pub(crate) struct Input {
+    bytes: Vec<u8>,
+    unread: Range<usize>,
+}
+
+impl Input {
+    pub fn new() -> Self {
+        Self { bytes: vec![0; INPUT_BEGIN + INPUT_BYTES], unread: 0..0 }
+    }
+}
+
 pub struct Socket {
     stream: TcpStream,
-    tls: Option<Connection>,
-    input: Vec<u8>,
-    unread: Range<usize>,
+    tls: Tls,
+    peer_chain: Vec<Vec<u8>>,
     reads_left: usize,
-    /// What waits to be written without TLS. rustls has a queue of its own.
-    output: VecDeque<u8>,
+    /// What waits to be written, from `written_bytes` on. Records are encrypted where they lie.
+    output: Vec<u8>,
+    written_bytes: usize,
     is_blocked: bool,
 }
 
 impl Socket {
     /// The stream must not block.
-    pub fn new(stream: TcpStream, mut tls: Option<Connection>) -> Self {
-        if let Some(tls) = &mut tls {
-            tls.set_buffer_limit(None);
-        }
-        Self {
-            stream,
-            tls,
-            input: vec![0; INPUT_BEGIN + INPUT_BYTES],
-            unread: 0..0,
-            reads_left: 0,
-            output: VecDeque::new(),
-            is_blocked: false,
-        }
+    pub fn new(stream: TcpStream, handshake: Option<Handshake>) -> Self {
+        let mut output = Vec::new();
+        let tls = handshake.map_or(Tls::None, |mut handshake| match handshake.advance(&mut output) {
+            Ok(()) => Tls::Handshake(Box::new(handshake)),
+            Err(error) => Tls::Failed(error),
+        });
+        Self { stream, tls, peer_chain: Vec::new(), reads_left: 0, output, written_bytes: 0, is_blocked: false }
     }
 
     pub fn fd(&self) -> RawFd {
         self.stream.as_raw_fd()
     }
 
+    /// Also true after TLS has failed, so that such a session never opens.
     pub fn is_handshaking(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.is_handshaking())
+        matches!(self.tls, Tls::Handshake(_) | Tls::Failed(_))
     }
 
     /// The kernel did not take everything at the last `flush`.
@@ -78,8 +95,18 @@ impl Socket {
 
     /// The certificates of the peer in DER. It has proven that it has the key of the first one.
     pub fn peer_chain(&self) -> Vec<Vec<u8>> {
-        let chain = self.tls.as_ref().filter(|tls| !tls.is_handshaking()).and_then(|tls| tls.peer_certificates());
-        chain.unwrap_or_default().iter().map(|certificate| certificate.to_vec()).collect()
+        self.peer_chain.clone()
+    }
+
+    /// As the kernel has measured it on received data. Zero if it does not know.
+    pub(crate) fn round_trip(&self) -> Duration {
+        // SAFETY: the structure has only numbers, and the kernel writes at most `size` bytes to it.
+        let info = unsafe {
+            let (mut info, mut size) = (std::mem::zeroed::<libc::tcp_info>(), size_of::<libc::tcp_info>() as libc::socklen_t);
+            libc::getsockopt(self.fd(), libc::IPPROTO_TCP, libc::TCP_INFO, (&raw mut info).cast(), &mut size);
+            info
+        };
+        Duration::from_micros(info.tcpi_rcv_rtt.into())
     }
 
     pub fn set_readable(&mut self) {
@@ -88,32 +115,39 @@ impl Socket {
 
     pub fn queue(&mut self, pieces: &[IoSlice]) {
         let queued = match &mut self.tls {
-            Some(tls) => tls.writer().write_vectored(pieces),
-            None => self.output.write_vectored(pieces),
+            Tls::None => return pieces.iter().for_each(|piece| self.output.extend_from_slice(piece)),
+            Tls::Open(records) => records.seal(pieces, &mut self.output),
+            Tls::Handshake(_) => Err(rustls::Error::HandshakeNotComplete),
+            Tls::Failed(_) => return,
         };
-        if queued.ok() != Some(pieces.iter().map(|piece| piece.len()).sum()) {
+        if let Err(error) = queued {
+            self.tls = Tls::Failed(error);
             self.break_off();
         }
     }
 
     pub fn flush(&mut self) {
-        self.is_blocked = loop {
-            let written = match &mut self.tls {
-                Some(tls) if tls.wants_write() => tls.write_tls(&mut self.stream),
-                None if !self.output.is_empty() => {
-                    self.stream.write(self.output.as_slices().0).inspect(|&count| drop(self.output.drain(..count)))
-                }
-                _ => break false,
-            };
-            match written.map_err(|error| error.kind()) {
-                Ok(_) | Err(ErrorKind::Interrupted) => {}
-                Err(ErrorKind::WouldBlock) => break true,
+        while self.written_bytes < self.output.len() {
+            match self.stream.write(&self.output[self.written_bytes..]).map_err(|error| error.kind()) {
+                Ok(count) => self.written_bytes += count,
+                Err(ErrorKind::Interrupted) => {}
+                Err(ErrorKind::WouldBlock) => break,
                 Err(_) => {
                     self.break_off();
-                    break true;
+                    break;
                 }
             }
-        };
+        }
+        self.is_blocked = self.written_bytes < self.output.len();
+        if !self.is_blocked {
+            self.output.clear();
+            self.written_bytes = 0;
+        }
+    }
+
+    /// Frees the memory that large writes have needed.
+    pub(crate) fn trim(&mut self) {
+        self.output.shrink_to(RECORD_BYTES);
     }
 
     /// Makes the next read report the end. This fails only if the connection has ended already.
@@ -121,43 +155,69 @@ impl Socket {
         let _ = self.stream.shutdown(Shutdown::Both);
     }
 
-    /// Gives the next received bytes. None: the socket has nothing more in this turn.
-    /// Some(0): the call made progress, for example in the handshake.
-    pub fn read(&mut self, record: &mut [u8]) -> Result<Option<usize>, Failure> {
-        if let Some(tls) = &mut self.tls
-            && !tls.wants_read()
-            && let Ok(count) = tls.reader().read(record)
-        {
-            return if count == 0 { Err(Failure::Ended) } else { Ok(Some(count)) };
+    /// Gives the next received bytes, at most those of one record. None: the socket has nothing
+    /// more in this turn. No bytes: the call made progress, for example in the handshake.
+    pub(crate) fn read<'a>(&mut self, input: &'a mut Input) -> Result<Option<&'a [u8]>, Failure> {
+        loop {
+            let was_handshaking = matches!(self.tls, Tls::Handshake(_));
+            match self.take(&mut input.bytes[input.unread.clone()]) {
+                Ok((0, _)) if self.fill(input)? => {}
+                Ok((0, _)) => return Ok(None),
+                Ok((count, content)) => {
+                    let begin = input.unread.start;
+                    input.unread.start += count;
+                    return Ok(Some(&input.bytes[begin..][content]));
+                }
+                Err(error) => return Err(self.fail(error, was_handshaking)),
+            }
         }
-        if self.unread.is_empty() && !self.fill()? {
-            return Ok(None);
-        }
-        let mut source = &self.input[self.unread.clone()];
-        let Some(tls) = &mut self.tls else {
-            let count = source.read(record).map_err(failure_of)?;
-            self.unread.start += count;
-            return Ok(Some(count));
-        };
-        self.unread.start += tls.read_tls(&mut source).map_err(failure_of)?;
-        let was_handshaking = tls.is_handshaking();
-        let Err(error) = tls.process_new_packets() else { return Ok(Some(0)) };
-        // The alert tells the peer what was wrong.
-        self.flush();
-        Err(match error {
-            rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) if was_handshaking => Failure::NotTls,
-            other => Failure::Tls(other.to_string()),
-        })
     }
 
-    fn fill(&mut self) -> Result<bool, Failure> {
+    /// Returns how many bytes it has used, and where their content lies.
+    fn take(&mut self, bytes: &mut [u8]) -> Result<(usize, Range<usize>), rustls::Error> {
+        match &mut self.tls {
+            Tls::None => Ok((bytes.len().min(RECORD_BYTES), 0..bytes.len().min(RECORD_BYTES))),
+            Tls::Open(records) => Ok(records.open(bytes)?.map_or((0, 0..0), |(count, data)| (count, HEADER_BYTES..HEADER_BYTES + data))),
+            Tls::Failed(error) => Err(error.clone()),
+            Tls::Handshake(_) if bytes.is_empty() => Ok((0, 0..0)),
+            Tls::Handshake(handshake) => {
+                let count = handshake.push(bytes, &mut self.output)?;
+                if handshake.is_complete()
+                    && let Tls::Handshake(handshake) = std::mem::replace(&mut self.tls, Tls::Failed(rustls::Error::HandshakeNotComplete))
+                {
+                    let (records, chain) = handshake.finish()?;
+                    (self.tls, self.peer_chain) = (Tls::Open(Box::new(records)), chain);
+                }
+                Ok((count, 0..0))
+            }
+        }
+    }
+
+    fn fail(&mut self, error: rustls::Error, was_handshaking: bool) -> Failure {
+        if let Tls::Open(mut records) = std::mem::replace(&mut self.tls, Tls::Failed(error.clone())) {
+            records.seal_alert(&error, &mut self.output);
+        }
+        // The alert tells the peer what was wrong.
+        self.flush();
+        match error {
+            rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) if was_handshaking => Failure::NotTls,
+            rustls::Error::AlertReceived(AlertDescription::CloseNotify) if !was_handshaking => Failure::Ended,
+            other => Failure::Tls(other.to_string()),
+        }
+    }
+
+    /// What is unread is less than a record.
+    fn fill(&mut self, input: &mut Input) -> Result<bool, Failure> {
         while self.reads_left > 0 {
-            match self.stream.read(&mut self.input[INPUT_BEGIN..]) {
+            let begin = INPUT_BEGIN - input.unread.len();
+            input.bytes.copy_within(input.unread.clone(), begin);
+            input.unread = begin..INPUT_BEGIN;
+            match self.stream.read(&mut input.bytes[INPUT_BEGIN..]) {
                 Ok(0) => return Err(Failure::Ended),
                 Ok(count) => {
                     // A read that does not fill the buffer has taken all there was.
                     self.reads_left = if count < INPUT_BYTES { 0 } else { self.reads_left - 1 };
-                    self.unread = INPUT_BEGIN..INPUT_BEGIN + count;
+                    input.unread.end += count;
                     return Ok(true);
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}

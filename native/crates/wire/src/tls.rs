@@ -4,16 +4,17 @@
 //! decides whether it trusts that certificate, so that a rejection can name its reason.
 //! Invariant: no session is resumed. Every peer proves its key on every connection.
 
-use rustls::client::Resumption;
+use crate::handshake::{Handshake, Side};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, UnbufferedClientConnection};
 use rustls::crypto::ring::{self, cipher_suite};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{NoServerSessionStorage, UnbufferedServerConnection};
 use rustls::version::TLS13;
-use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerConnection};
+use rustls::{ClientConfig, ServerConfig};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -44,7 +45,20 @@ fn provider() -> Arc<CryptoProvider> {
 }
 
 /// A client may come without a certificate, because a machine that enrols has none.
-pub fn tls_server(credentials: &Credentials) -> Result<Connection, Error> {
+pub fn tls_server(credentials: &Credentials) -> Result<Handshake, Error> {
+    Ok(Handshake::new(Side::Server(UnbufferedServerConnection::new(Arc::new(server_config(credentials)?))?)))
+}
+
+pub fn tls_client(credentials: Option<&Credentials>) -> Result<Handshake, Error> {
+    Ok(Handshake::new(Side::Client(UnbufferedClientConnection::new(Arc::new(client_config(credentials)?), no_name())?)))
+}
+
+/// Certificates name nodes and not hosts, so the client asks for no name.
+pub(crate) fn no_name() -> ServerName<'static> {
+    IpAddr::from(Ipv4Addr::UNSPECIFIED).into()
+}
+
+pub(crate) fn server_config(credentials: &Credentials) -> Result<ServerConfig, Error> {
     let provider = provider();
     let proof = Arc::new(KeyProof(provider.signature_verification_algorithms));
     let (chain, key) = credentials.parse()?;
@@ -53,10 +67,11 @@ pub fn tls_server(credentials: &Credentials) -> Result<Connection, Error> {
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    Ok(ServerConnection::new(Arc::new(config))?.into())
+    config.enable_secret_extraction = true;
+    Ok(config)
 }
 
-pub fn tls_client(credentials: Option<&Credentials>) -> Result<Connection, Error> {
+pub(crate) fn client_config(credentials: Option<&Credentials>) -> Result<ClientConfig, Error> {
     let provider = provider();
     let proof = Arc::new(KeyProof(provider.signature_verification_algorithms));
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13])?;
@@ -67,8 +82,8 @@ pub fn tls_client(credentials: Option<&Credentials>) -> Result<Connection, Error
     };
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
     config.resumption = Resumption::disabled();
-    // Certificates name nodes and not hosts, so the client asks for no name.
-    Ok(ClientConnection::new(Arc::new(config), IpAddr::from(Ipv4Addr::UNSPECIFIED).into())?.into())
+    config.enable_secret_extraction = true;
+    Ok(config)
 }
 
 /// Verifies the signature of the handshake with the certificate of the peer.
