@@ -1,45 +1,92 @@
 /**
- * Threads that drive sessions, and answer the reads of "Blocks" streams from lent containers.
+ * Threads that drive sessions. They answer the reads of "Blocks" streams from lent containers, and
+ * hold, check and write pushed fragments.
  *
- * Invariant: a lent descriptor stays open until its recall has resolved.
+ * Invariant: a lent descriptor stays open until its recall or its write has resolved.
  */
+import { constants } from "node:os";
+import { assert } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
+import { HeldFragment } from "./held-fragment.ts";
+import type { ContainerCipher, FragmentHolder } from "./held-fragment.ts";
 import type { SectorBinding, SectorCipher } from "./sector-cipher.ts";
 import type { WireDriver } from "./wire.ts";
+
+export interface DriveThreadsOptions {
+  readonly threadsMax: number;
+  /** For pushed fragments. */
+  readonly pushBytes: number;
+  /** What the windows of reads may grow by. */
+  readonly readBytes: number;
+  /** So long waits a fragment for its order. */
+  readonly pushWaitMs: number;
+  /** For tests: the ways that this machine would not take. */
+  readonly sockets?: "epoll" | "zeroCopy" | undefined;
+}
+
+interface News {
+  readonly links: readonly number[];
+  readonly loans: readonly number[];
+  readonly wanted: readonly { readonly driveId: Buffer; readonly container: number }[];
+  readonly checked: readonly number[];
+  readonly proofs: readonly Buffer[];
+  readonly stored: readonly number[];
+  readonly failure?: string;
+}
 
 interface Binding {
   adopt(wire: object, stream: number): number;
   setKey(key: Uint8Array): void;
   lend(driveId: Uint8Array, container: number, fd: number, loan: number, cipher: SectorBinding | undefined): void;
   recall(driveId: Uint8Array, container: number, loan: number): void;
-  takeNews(): { readonly links: readonly number[]; readonly loans: readonly number[]; readonly failure?: string };
+  opened(driveId: Uint8Array, container: number): void;
+  order(name: Uint8Array, order: number, seed: Uint8Array): void;
+  release(name: Uint8Array, order: number): void;
+  copy(order: number): Buffer;
+  store(
+    write: number,
+    orders: readonly number[],
+    fd: number,
+    offset: number,
+    cipher: SectorBinding | undefined,
+    container: number,
+  ): boolean;
+  takeNews(): News;
   takeReads(): Float64Array;
   takeCounts(driveId: Uint8Array): [number, number];
   close(): void;
 }
 
 interface DriveAddon {
-  readonly DriveBinding: new (threadsMax: number, onNews: () => void) => Binding;
+  readonly DriveBinding: new (options: DriveThreadsOptions, onNews: () => void) => Binding;
 }
 
 export interface DriveThreadsHandlers {
   /** `takeReads` may have something. It comes at least once after each first read. */
   onReads(): void;
+  /** Reads wait for a container that is not lent, until `done` is called. */
+  onWanted(driveId: string, container: number, done: () => void): void;
   /** A thread has ended, and its sessions stand still. */
   onFailed(reason: string): void;
 }
 
-export class DriveThreads implements WireDriver {
+const noName = new Uint8Array(0);
+
+export class DriveThreads implements WireDriver, FragmentHolder {
   readonly #binding: Binding;
   readonly #handlers: DriveThreadsHandlers;
   readonly #links: Map<number, () => void> = new Map();
   readonly #loans: Map<number, () => void> = new Map();
-  #lastLoan = 0;
+  readonly #orders: Map<number, (fragment: HeldFragment | Uint8Array) => void> = new Map();
+  readonly #writes: Map<number, (errno: number) => void> = new Map();
+  /** Of loans, orders and writes. */
+  #lastNumber = 0;
+  #isClosing = false;
 
   /** A thread starts with its first session. */
-  constructor(threadsMax: number, handlers: DriveThreadsHandlers) {
+  constructor(options: DriveThreadsOptions, handlers: DriveThreadsHandlers) {
     this.#handlers = handlers;
-    this.#binding = new (loadAddon() as DriveAddon).DriveBinding(threadsMax, () => this.#takeNews());
+    this.#binding = new (loadAddon() as DriveAddon).DriveBinding(options, () => this.#takeNews());
   }
 
   adopt(wire: object, stream: number, onEvents: () => void): () => void {
@@ -55,13 +102,38 @@ export class DriveThreads implements WireDriver {
 
   /** Returns the recall. No read begins after its call, and none is in flight when it resolves. */
   lend(driveId: string, container: number, fd: number, cipher?: SectorCipher): () => Promise<void> {
-    const [name, loan] = [Buffer.from(driveId, "latin1"), (this.#lastLoan = (this.#lastLoan + 1) >>> 0)];
+    const [name, loan] = [Buffer.from(driveId, "latin1"), this.#nextNumber()];
     const ended = new Promise<void>((resolve) => this.#loans.set(loan, resolve));
     this.#binding.lend(name, container, fd, loan, cipher?.binding);
     return () => {
       this.#binding.recall(name, container, loan);
       return ended;
     };
+  }
+
+  /**
+   * Asks for the fragment that a mount pushes with this head. One that fails its check comes as a
+   * copy. Returns the release, which withdraws the order and frees the fragment.
+   */
+  order(name: Uint8Array, seed: Uint8Array, onCame: (fragment: HeldFragment | Uint8Array) => void): () => void {
+    const order = this.#nextNumber();
+    this.#orders.set(order, onCame);
+    this.#binding.order(name, order, seed);
+    return () => {
+      this.#orders.delete(order);
+      this.#binding.release(name, order);
+    };
+  }
+
+  write(orders: readonly number[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number> {
+    const write = this.#nextNumber();
+    const isBegun = this.#binding.store(write, orders, fd, offsetBytes, encryption?.cipher.binding, encryption?.container ?? 0);
+    assert(isBegun || this.#isClosing, "a fragment is held until its only write");
+    return isBegun ? new Promise((resolve) => this.#writes.set(write, resolve)) : Promise.resolve(constants.errno.EAGAIN);
+  }
+
+  #nextNumber(): number {
+    return (this.#lastNumber = (this.#lastNumber + 1) >>> 0);
   }
 
   /** Bytes and milliseconds of each read since the last call, in turns. */
@@ -76,18 +148,34 @@ export class DriveThreads implements WireDriver {
 
   /** Close the sessions and recall the files first. It does not wait for a drive that hangs. */
   close(): void {
+    this.#isClosing = true;
     this.#takeNews();
-    this.#binding.close();
   }
 
   #takeNews(): void {
-    const { links, loans, failure } = this.#binding.takeNews();
+    const { links, loans, wanted, checked, proofs, stored, failure } = this.#binding.takeNews();
     for (const loan of loans) {
       this.#loans.get(loan)?.();
       this.#loans.delete(loan);
     }
+    for (let at = 0; at < stored.length; at += 2) {
+      this.#writes.get(stored[at] as number)?.(stored[at + 1] as number);
+      this.#writes.delete(stored[at] as number);
+    }
+    checked.forEach((order, at) => this.#came(order, proofs[at] as Buffer));
+    for (const { driveId, container } of wanted)
+      this.#handlers.onWanted(driveId.toString("latin1"), container, () => this.#binding.opened(driveId, container));
     for (const link of links) this.#links.get(link)?.();
     this.#handlers.onReads();
     if (failure !== undefined) this.#handlers.onFailed(failure);
+    // The file of a write can be closed only when its end is reported.
+    if (this.#isClosing && this.#writes.size === 0) this.#binding.close();
+  }
+
+  #came(order: number, proof: Buffer): void {
+    const onCame = this.#orders.get(order);
+    // It was released during its check.
+    if (onCame === undefined) return this.#binding.release(noName, order);
+    onCame(proof.length > 0 ? new HeldFragment(this, order, proof) : this.#binding.copy(order));
   }
 }

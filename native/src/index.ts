@@ -10,11 +10,14 @@ export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
 // Between machines
 export { listenForDatagrams } from "./datagram.ts";
 export type { Datagram } from "./datagram.ts";
-export { WireSession } from "./wire.ts";
+export { setWindowBudget, WireSession } from "./wire.ts";
 export type { WireDriver, WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { NativeAppends } from "./appends.ts";
 export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";
 export { DriveThreads } from "./drive-threads.ts";
+export type { DriveThreadsOptions } from "./drive-threads.ts";
+export { HeldFragment } from "./held-fragment.ts";
+export type { ContainerCipher, FragmentProof } from "./held-fragment.ts";
 export { cacheAnswer, cachePieceBytes, findCacheMistake, startCacheThreads } from "./cache.ts";
 export type { CacheThreads } from "./cache.ts";
 export { encodeRocksWrites, Rocks, RocksCache, unpackRocksWrites } from "./rocks.ts";

@@ -42,6 +42,7 @@ interface Binding {
 
 interface WireAddon {
   readonly WireBinding: new (fd: number, options: WireOptions, scratch: Uint8Array, onReady: () => void) => Binding;
+  setWindowBudget(bytes: number): void;
 }
 
 const events = { none: 0, came: 1, room: 2, headers: 3, ended: 4, closed: 5, opened: 6, pong: 7, goingAway: 8, lost: 9 } as const;
@@ -86,6 +87,11 @@ export interface WireStreamHandlers {
   onHeaders?(headers: WireHeaders): void;
   /** `isClean`: nobody has reset the stream, and the session was not lost. */
   onClosed?(isClean: boolean): void;
+}
+
+/** What the flow-control windows of all sessions of this process may grow by. Default: 32 MiB. */
+export function setWindowBudget(bytes: number): void {
+  (loadAddon() as WireAddon).setWindowBudget(bytes);
 }
 
 export class WireSession {

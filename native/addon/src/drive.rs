@@ -7,13 +7,14 @@ use crate::sectors::SectorBinding;
 use crate::uv;
 use crate::watch::{Watch, Watched};
 use crate::wire::WireBinding;
-use cfs_drive::{Decrypt, Service};
+use cfs_drive::{Cipher, Options, Place, Service, Sockets};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::cell::RefCell;
 use std::ffi::c_int;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 struct WatchedService {
     watch: Watch,
@@ -40,10 +41,31 @@ impl Watched for WatchedService {
 }
 
 #[napi(object)]
+pub struct DriveOptions {
+    pub threads_max: u32,
+    pub push_bytes: u32,
+    pub read_bytes: u32,
+    pub push_wait_ms: u32,
+    pub sockets: Option<String>,
+}
+
+#[napi(object)]
+pub struct WantedContainer {
+    pub drive_id: Buffer,
+    pub container: i64,
+}
+
+#[napi(object)]
 #[derive(Default)]
 pub struct DriveNews {
     pub links: Vec<u32>,
     pub loans: Vec<u32>,
+    pub wanted: Vec<WantedContainer>,
+    /// The numbers of orders, and their proofs.
+    pub checked: Vec<u32>,
+    pub proofs: Vec<Buffer>,
+    /// The number and the errno of each write, in turns.
+    pub stored: Vec<u32>,
     pub failure: Option<String>,
 }
 
@@ -55,8 +77,18 @@ pub struct DriveBinding {
 #[napi]
 impl DriveBinding {
     #[napi(constructor)]
-    pub fn new(env: Env, threads_max: u32, on_news: Function<'_, (), ()>) -> Result<Self> {
-        let service = Service::new(threads_max as usize)?;
+    pub fn new(env: Env, options: DriveOptions, on_news: Function<'_, (), ()>) -> Result<Self> {
+        let service = Service::new(Options {
+            threads_max: options.threads_max as usize,
+            push_bytes: options.push_bytes as usize,
+            read_bytes: options.read_bytes as usize,
+            push_patience: Duration::from_millis(options.push_wait_ms.into()),
+            sockets: match options.sockets.as_deref() {
+                Some("epoll") => Sockets::Epoll,
+                Some("zeroCopy") => Sockets::ZeroCopy,
+                _ => Sockets::Best,
+            },
+        })?;
         let watch = Watch::new(env.raw(), service.poll_fd(), on_news.raw())?;
         let watched = Rc::new(WatchedService { watch, service: RefCell::new(Some(service)) });
         Watch::adopt(Rc::<WatchedService>::clone(&watched))?;
@@ -81,7 +113,7 @@ impl DriveBinding {
     #[napi]
     pub fn lend(&self, drive_id: &[u8], container: i64, fd: i32, loan: u32, cipher: Option<&SectorBinding>) {
         let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
-        let decrypt = xts.map(|xts| -> Decrypt { Box::new(move |bytes, offset| xts.decrypt(bytes, container as u64, offset).is_ok()) });
+        let decrypt = xts.map(|xts| -> Cipher { Box::new(move |bytes, offset| xts.decrypt(bytes, container as u64, offset).is_ok()) });
         self.with(|service| service.lend(drive_id, container as u64, fd, loan, decrypt));
     }
 
@@ -91,9 +123,41 @@ impl DriveBinding {
     }
 
     #[napi]
+    pub fn opened(&self, drive_id: &[u8], container: i64) {
+        self.with(|service| service.opened(drive_id, container as u64));
+    }
+
+    #[napi]
+    pub fn order(&self, name: &[u8], order: u32, seed: &[u8]) {
+        self.with(|service| service.pushes().order(name, order, seed));
+    }
+
+    #[napi]
+    pub fn release(&self, name: &[u8], order: u32) {
+        self.with(|service| service.pushes().release(name, order));
+    }
+
+    /// Empty if the fragment is gone.
+    #[napi]
+    pub fn copy(&self, order: u32) -> Buffer {
+        self.with(|service| service.pushes().copy(order)).unwrap_or_default().into()
+    }
+
+    /// False: nothing is written, and no news follow.
+    #[napi]
+    pub fn store(&self, number: u32, orders: Vec<u32>, fd: i32, offset: i64, cipher: Option<&SectorBinding>, container: i64) -> bool {
+        let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
+        let encrypt = xts.map(|xts| -> Cipher { Box::new(move |bytes, offset| xts.encrypt(bytes, container as u64, offset).is_ok()) });
+        u64::try_from(offset).is_ok_and(|offset| self.with(|service| service.store(number, &orders, Place { fd, offset, encrypt })))
+    }
+
+    #[napi]
     pub fn take_news(&self) -> DriveNews {
         let news = self.with(Service::take_news);
-        DriveNews { links: news.links, loans: news.loans, failure: news.failure }
+        let (checked, proofs) = news.checked.into_iter().map(|(order, proof)| (order, Buffer::from(proof))).unzip();
+        let wanted = news.wanted.into_iter().map(|(id, container)| WantedContainer { drive_id: id.into(), container: container as i64 });
+        let stored = news.stored.into_iter().flat_map(|(number, errno)| [number, errno as u32]).collect();
+        DriveNews { links: news.links, loans: news.loans, wanted: wanted.collect(), checked, proofs, stored, failure: news.failure }
     }
 
     /// Bytes and milliseconds of each read, in turns.

@@ -287,6 +287,12 @@ impl WireBinding {
     }
 }
 
+/// What the flow-control windows of all sessions of this process may grow by.
+#[napi]
+pub fn set_window_budget(bytes: u32) {
+    cfs_wire::set_window_budget(bytes as usize);
+}
+
 fn encode(event: Event) -> (i32, [i32; 3], String) {
     let none = String::new();
     match event {

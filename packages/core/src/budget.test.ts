@@ -5,8 +5,8 @@ import type { Budget } from "./budget.ts";
 const gibibyte = 2 ** 30;
 
 /** With three copies of the state, four workers, and a heap that is 60 % garbage. */
-function sumOf({ recordBytes, workBytes, stateCacheBytes, writeBufferBytes, poolBytes }: Budget): number {
-  return 1.6 * (recordBytes + 4 * workBytes) + stateCacheBytes + 6 * writeBufferBytes + poolBytes;
+function sumOf({ recordBytes, workBytes, stateCacheBytes, writeBufferBytes, poolBytes, transferBytes }: Budget): number {
+  return 1.6 * (recordBytes + 4 * workBytes) + stateCacheBytes + 6 * writeBufferBytes + poolBytes + 2 * transferBytes;
 }
 
 test("the shares grow with the total, and together by less than it", () => {

@@ -18,6 +18,11 @@ export interface Budget {
   readonly writeBufferBytes: number;
   /** The buffers for file data; a multiple of 4 MiB. */
   readonly poolBytes: number;
+  /**
+   * Fragments that mounts have pushed to the drive threads. Their windows of reads, and the windows
+   * of all connections, may each grow by half as much.
+   */
+  readonly transferBytes: number;
   /** What a busy journal has written to one drive only: a file, and the start of the next. */
   readonly standbyBytes: number;
   /** The part of the pool that each may hold: rebuild, scrub and compactor. */
@@ -51,6 +56,7 @@ export function budgetOf(totalBytes: number): Budget {
     // A start reads this much of the write-ahead log again.
     writeBufferBytes: share(2, 1 / 64, 16),
     poolBytes: 16 * mebibyte + 4 * windowBytes,
+    transferBytes: share(32, 1 / 32, 512),
     standbyBytes: totalBytes < budgetBaseBytes ? 0 : share(48, 1 / 64, 128),
     windowBytes,
   };

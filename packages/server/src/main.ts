@@ -32,7 +32,7 @@ import {
 } from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
-import { fileTime, trimMemory } from "@cfs/native";
+import { fileTime, setWindowBudget, trimMemory } from "@cfs/native";
 import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
@@ -167,7 +167,13 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = { ...machine, ...memory, time, loopWatch, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
+  const parts = {
+    ...machine,
+    ...memory,
+    time,
+    loopWatch,
+    ...openDirectReads(stack, { ...machine, ...memory }, { ...options, connectionsMax }),
+  };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -219,13 +225,16 @@ async function openIo(
 
 function openDirectReads(
   stack: AsyncDisposableStack,
-  { io, clock, logger, trust }: Pick<NodeParts, "io" | "clock" | "logger" | "trust">,
+  { io, clock, logger, trust, budget }: Pick<NodeParts, "io" | "clock" | "logger" | "trust" | "budget">,
   options: Pick<ServerOptions, "driveThreads"> & { readonly connectionsMax: number },
 ): Pick<NodeParts, "tickets" | "blockThreads"> {
   const tickets = new Tickets({ clock, secret: () => trust()?.gossipKeys[0] ?? null });
-  // A thread takes four descriptors from those that are kept for local connections.
+  // A thread takes up to four descriptors from those that are kept for local connections.
   const threadCount = Math.min(options.driveThreads ?? usableCoreCount(), Math.floor(options.connectionsMax / 16));
-  const blockThreads = stack.adopt(new BlockThreads({ io, tickets, clock, logger }, { threadCount }), (threads) => threads.close());
+  const { transferBytes } = budget;
+  const blockThreads = new BlockThreads({ io, tickets, clock, logger }, { threadCount, transferBytes });
+  stack.defer(() => blockThreads.close());
+  setWindowBudget(transferBytes / 2);
   logger.info("reads of mounts", { by: blockThreads.description });
   return { tickets, blockThreads };
 }

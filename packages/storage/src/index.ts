@@ -42,6 +42,7 @@ export { baseOf, isCold, isDelta, storedSpanOf } from "./segment/deltas.ts";
 export { nativeCodec } from "./segment/native-codec.ts";
 export { decodeOrigin, NativePacker } from "./segment/native-packer.ts";
 export type { JournalFileInfo, JournalFolder, JournalStatistics } from "./journal/journal-info.ts";
+export type { StorableFragment } from "./segment/container-lane.ts";
 export { checkedTable, checkParity, digestOf } from "./segment/pushed-segment.ts";
 export type { ExpectedSegment, FragmentDigest } from "./segment/pushed-segment.ts";
 export { whenStragglersAreLate } from "./segment/slow-writes.ts";

@@ -1,22 +1,30 @@
-//! Drive threads: they move the bytes of "Blocks" streams, and answer reads that need no decision.
+//! Drive threads: they move the bytes of "Blocks" streams between sockets and drives.
 //!
-//! The event loop accepts a connection, judges its peer, and hands it to a thread (docs/adr/0040).
-//! A thread answers a read only with its bytes. Every other request goes to the event loop, which
-//! has all rules and all error messages.
+//! The event loop accepts a connection, judges its peer, and hands it to a thread (docs/adr/0123).
+//! A thread answers a read only with its bytes, and writes a pushed fragment only where the event
+//! loop says. All else goes to the event loop, which has all rules and all error messages.
 //! The node binary provides nghttp2, so the tests of threads are in packages/drives.
 
 mod buffers;
 mod link;
 mod mailbox;
+mod pushes;
+mod reads;
 mod reports;
 mod request;
+mod sends;
 mod service;
+mod stores;
 mod tables;
+mod window;
 mod worker;
 
 pub use link::Link;
+pub use pushes::Pushes;
 pub use reports::News;
-pub use service::Service;
+pub use service::{Options, Service, Sockets};
+pub use stores::Place;
+pub use tables::Cipher;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -24,4 +32,3 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
-pub use tables::Decrypt;

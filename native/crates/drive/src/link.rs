@@ -6,9 +6,10 @@
 //! events to take, which bounds these. After `close` no byte leaves, and no target is written.
 
 use crate::lock;
-use crate::mailbox::{Mailbox, READABLE, WRITABLE};
+use crate::mailbox::Mailbox;
 use crate::reports::Reports;
-use cfs_wire::{Event, Failure, Session};
+use cfs_uring::{READABLE, Reactor, WRITABLE};
+use cfs_wire::{Catcher, Event, Failure, Session};
 use std::io::IoSlice;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -36,7 +37,6 @@ pub(crate) struct Shared {
     pub is_finished: bool,
     /// They wait for the end of a reply.
     pub trailers: Option<String>,
-    watched: u32,
 }
 
 // SAFETY: nghttp2 keeps no state for a thread, and the lock lets one thread at a time use the
@@ -44,18 +44,10 @@ pub(crate) struct Shared {
 unsafe impl Send for Shared {}
 
 impl Link {
-    pub(crate) fn new(number: u32, mut session: Session, stream: i32, mailbox: Arc<Mailbox>) -> Self {
-        session.sift(stream);
+    pub(crate) fn new(number: u32, mut session: Session, stream: i32, mailbox: Arc<Mailbox>, catcher: Box<dyn Catcher>) -> Self {
+        session.sift_with(stream, Some(catcher));
         // The event loop is in the middle of its events.
-        let shared = Shared {
-            session,
-            is_loop_due: true,
-            is_loop_writing: false,
-            is_in_reply: false,
-            is_finished: false,
-            trailers: None,
-            watched: 0,
-        };
+        let shared = Shared { session, is_loop_due: true, is_loop_writing: false, is_in_reply: false, is_finished: false, trailers: None };
         Self { number, stream, mailbox, shared: Mutex::new(Some(shared)), is_closed: AtomicBool::new(false) }
     }
 
@@ -97,9 +89,7 @@ impl Link {
     }
 
     pub fn close(&self) {
-        if let Some(mut shared) = self.lock().take() {
-            self.watch(&mut shared, 0);
-        }
+        drop(self.lock().take());
         self.is_closed.store(true, Ordering::Relaxed);
         self.touch();
     }
@@ -113,24 +103,16 @@ impl Link {
     }
 
     /// Ends a turn of the thread: either the socket or the event loop begins the next one.
-    pub(crate) fn end_turn(&self, shared: &mut Shared, reports: &Reports) {
-        shared.session.flush();
-        if !shared.is_loop_due && !shared.session.has_event() {
-            self.watch(shared, READABLE | if shared.session.socket().is_blocked() { WRITABLE } else { 0 });
+    pub(crate) fn end_turn(&self, shared: &mut Shared, reactor: &mut Reactor, reports: &Reports) {
+        let socket = shared.session.socket();
+        let events = READABLE | if socket.is_full() { WRITABLE } else { 0 };
+        let is_loop_next = shared.is_loop_due || shared.session.has_event();
+        if let Err(error) = reactor.watch(self.number.into(), socket.fd(), if is_loop_next { 0 } else { events }) {
+            shared.session.fail(Failure::Errno(error.raw_os_error().unwrap_or(libc::EIO)));
         }
         if !shared.is_loop_due && shared.session.has_event() {
             shared.is_loop_due = true;
             reports.tell(|news| news.links.push(self.number));
-        }
-        if shared.is_loop_due {
-            self.watch(shared, 0);
-        }
-    }
-
-    fn watch(&self, shared: &mut Shared, events: u32) {
-        match self.mailbox.watch(shared.session.socket().fd(), self.number.into(), shared.watched, events) {
-            Ok(()) => shared.watched = events,
-            Err(error) => shared.session.fail(Failure::Errno(error.raw_os_error().unwrap_or(libc::EIO))),
         }
     }
 

@@ -1,6 +1,7 @@
 //! What the threads tell the event loop. It takes the news in batches.
 
 use crate::lock;
+use crate::tables::ContainerName;
 use cfs_uring::Signal;
 use std::io;
 use std::sync::Mutex;
@@ -15,6 +16,12 @@ pub struct News {
     pub links: Vec<u32>,
     /// Loans of files that have ended. No thread uses these descriptors any more.
     pub loans: Vec<u32>,
+    /// Reads wait for these containers, until `Service::opened`.
+    pub wanted: Vec<ContainerName>,
+    /// Orders whose fragments have come, with their proofs. That of a wrong fragment is empty.
+    pub checked: Vec<(u32, Vec<u8>)>,
+    /// Writes that have ended, with their errno or 0.
+    pub stored: Vec<(u32, i32)>,
     /// Why a thread has ended.
     pub failure: Option<String>,
 }

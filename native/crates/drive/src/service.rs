@@ -1,16 +1,52 @@
 //! The drive threads of a server, as its event loop sees them. A thread starts with its first link.
 
+use crate::buffers::Buffers;
 use crate::link::Link;
 use crate::mailbox::Mailbox;
+use crate::pushes::{Intake, Pushes};
 use crate::reports::{News, Reports};
 use crate::request::Key;
-use crate::tables::{Decrypt, Loan, Tables};
+use crate::stores::{Place, Store};
+use crate::tables::{Cipher, Loan, Tables};
 use crate::worker::Worker;
 use cfs_wire::Session;
 use std::io;
 use std::os::fd::RawFd;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard, Weak, mpsc};
+use std::time::Duration;
+
+/// Tests choose the ways that this machine would not take.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Sockets {
+    Best,
+    /// As on a kernel without zero-copy sends.
+    Epoll,
+    /// Also if the kernel copies them.
+    ZeroCopy,
+}
+
+pub struct Options {
+    pub threads_max: usize,
+    /// For pushed fragments.
+    pub push_bytes: usize,
+    /// What the windows of reads may grow by.
+    pub read_bytes: usize,
+    /// So long waits a fragment for its order.
+    pub push_patience: Duration,
+    pub sockets: Sockets,
+}
+
+/// What all threads share with the event loop.
+pub(crate) struct Common {
+    pub tables: RwLock<Tables>,
+    pub reports: Arc<Reports>,
+    pub pushes: Arc<Pushes>,
+    pub buffers: Arc<Buffers>,
+    pub free_window_bytes: Arc<AtomicUsize>,
+    pub sockets: Sockets,
+}
 
 struct Thread {
     mailbox: Arc<Mailbox>,
@@ -21,18 +57,25 @@ pub struct Service {
     threads_max: usize,
     threads: Vec<Thread>,
     last_link: u32,
-    tables: Arc<RwLock<Tables>>,
-    reports: Arc<Reports>,
+    common: Arc<Common>,
 }
 
 impl Service {
-    pub fn new(threads_max: usize) -> io::Result<Self> {
-        Ok(Self { threads_max, threads: Vec::new(), last_link: 0, tables: Arc::default(), reports: Arc::new(Reports::new()?) })
+    pub fn new(Options { threads_max, push_bytes, read_bytes, push_patience, sockets }: Options) -> io::Result<Self> {
+        let common = Arc::new(Common {
+            tables: RwLock::default(),
+            reports: Arc::new(Reports::new()?),
+            pushes: Arc::new(Pushes::new(push_bytes, push_patience)),
+            buffers: Buffers::new(push_bytes + read_bytes),
+            free_window_bytes: Arc::new(read_bytes.into()),
+            sockets,
+        });
+        Ok(Self { threads_max, threads: Vec::new(), last_link: 0, common })
     }
 
     /// Readable when there are news, or first reads.
     pub fn poll_fd(&self) -> RawFd {
-        self.reports.signal.fd()
+        self.common.reports.signal.fd()
     }
 
     /// Gives the session to the thread with the fewest links. It stays where it is after an error.
@@ -49,8 +92,11 @@ impl Service {
         }
         let thread = self.threads.iter_mut().min_by_key(|thread| thread.links.len()).ok_or(io::ErrorKind::Unsupported)?;
         self.last_link = self.last_link.wrapping_add(1);
-        let link =
-            Arc::new(Link::new(self.last_link, session.take().ok_or(io::ErrorKind::NotConnected)?, stream, Arc::clone(&thread.mailbox)));
+        let (mut session, number, home) = (session.take().ok_or(io::ErrorKind::NotConnected)?, self.last_link, Arc::clone(&thread.mailbox));
+        session.socket_mut().set_lending(self.common.sockets != Sockets::Epoll);
+        let (pushes, buffers) = (Arc::clone(&self.common.pushes), Arc::clone(&self.common.buffers));
+        let intake = Box::new(Intake { pushes, buffers, link: number, home: Arc::clone(&home), coming: None });
+        let link = Arc::new(Link::new(number, session, stream, home, intake));
         thread.links.push(Arc::downgrade(&link));
         thread.mailbox.post(|letters| letters.new_links.push(Arc::clone(&link)));
         Ok(link)
@@ -58,18 +104,18 @@ impl Service {
 
     fn start_thread(&self) -> io::Result<Thread> {
         let mailbox = Arc::new(Mailbox::new()?);
-        let (own, tables, reports) = (Arc::clone(&mailbox), Arc::clone(&self.tables), Arc::clone(&self.reports));
+        let (own, common) = (Arc::clone(&mailbox), Arc::clone(&self.common));
         let (started, start) = mpsc::channel();
         std::thread::Builder::new().name(format!("cfs-drive-{}", self.threads.len())).spawn(move || {
-            let mut worker = match Worker::open(own, tables, Arc::clone(&reports)) {
+            let mut worker = match Worker::open(own, Arc::clone(&common)) {
                 Ok(worker) => worker,
                 Err(error) => return drop(started.send(Err(error))),
             };
             drop(started.send(Ok(())));
             let outcome = catch_unwind(AssertUnwindSafe(|| worker.run())).unwrap_or_else(|_| Err(io::Error::other("it has panicked")));
             if let Err(error) = outcome {
-                reports.tell(|news| news.failure = Some(error.to_string()));
-                // The kernel may still use the memory and the files of its reads.
+                common.reports.tell(|news| news.failure = Some(error.to_string()));
+                // The kernel may still use the memory and the files of its transfers.
                 std::mem::forget(worker);
             }
         })?;
@@ -83,9 +129,26 @@ impl Service {
     }
 
     /// The descriptor must stay open until the news name the number of the loan.
-    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32, decrypt: Option<Decrypt>) {
-        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, decrypt, Arc::clone(&self.reports)));
+    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32, decrypt: Option<Cipher>) {
+        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, decrypt, Arc::clone(&self.common.reports)));
         self.end_loan(old);
+    }
+
+    /// Answers a wanted container. If it is not lent by now, its reads go to the event loop.
+    pub fn opened(&self, drive_id: &[u8], container: u64) {
+        self.threads.iter().for_each(|thread| thread.mailbox.post(|letters| letters.opened.push((drive_id.to_vec(), container))));
+    }
+
+    pub fn pushes(&self) -> &Pushes {
+        &self.common.pushes
+    }
+
+    /// Writes the fragments of these orders. The descriptor must stay open until the news name the
+    /// number. False: one of them has not passed its check, or is gone, and nothing is written.
+    pub fn store(&self, number: u32, orders: &[u32], place: Place) -> bool {
+        let Some((fragments, home)) = self.common.pushes.take_passed(orders) else { return false };
+        home.post(|letters| letters.stores.push(Store { number, place, fragments }));
+        true
     }
 
     pub fn recall(&self, drive_id: &[u8], container: u64, number: u32) {
@@ -100,28 +163,29 @@ impl Service {
     }
 
     pub fn take_news(&self) -> News {
-        self.reports.take_news()
+        self.common.reports.take_news()
     }
 
     /// Bytes and milliseconds of each read since the last call.
     pub fn take_reads(&self) -> Vec<[f64; 2]> {
-        self.reports.take_reads()
+        self.common.reports.take_reads()
     }
 
     /// The quick and the slow reads of a drive since the last call.
     pub fn take_counts(&self, drive_id: &[u8]) -> [u32; 2] {
-        self.tables.read().unwrap_or_else(PoisonError::into_inner).take_counts(drive_id)
+        self.common.tables.read().unwrap_or_else(PoisonError::into_inner).take_counts(drive_id)
     }
 
     fn tables(&self) -> RwLockWriteGuard<'_, Tables> {
-        self.tables.write().unwrap_or_else(PoisonError::into_inner)
+        self.common.tables.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Service {
-    /// Nobody waits for the threads, because they wait for their reads, and a drive can hang.
+    /// Nobody waits for the threads, because they wait for their transfers, and a drive can hang.
     fn drop(&mut self) {
         *self.tables() = Tables::default();
+        self.common.pushes.clear();
         self.threads.iter().for_each(|thread| thread.mailbox.post(|letters| letters.is_closing = true));
     }
 }

@@ -11,8 +11,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, SystemTime};
 
-/// Decrypts bytes that were read at an offset, and says whether that has worked.
-pub type Decrypt = Box<dyn Fn(&mut [u8], u64) -> bool + Send + Sync>;
+/// The id of a drive, and the number of a container.
+pub type ContainerName = (Vec<u8>, u64);
+
+/// Encrypts or decrypts the bytes of an offset in place, and says whether that has worked.
+pub type Cipher = Box<dyn Fn(&mut [u8], u64) -> bool + Send + Sync>;
 
 /// The reads of one drive that were quick, and those that took as long as a seek.
 type ReadCounts = Arc<[AtomicU32; 2]>;
@@ -20,7 +23,7 @@ type ReadCounts = Arc<[AtomicU32; 2]>;
 pub struct Loan {
     pub fd: RawFd,
     /// None: the container is plain.
-    pub decrypt: Option<Decrypt>,
+    pub decrypt: Option<Cipher>,
     number: u32,
     counts: ReadCounts,
     is_recalled: AtomicBool,
@@ -28,7 +31,7 @@ pub struct Loan {
 }
 
 impl Loan {
-    pub fn new(fd: RawFd, number: u32, decrypt: Option<Decrypt>, reports: Arc<Reports>) -> Self {
+    pub fn new(fd: RawFd, number: u32, decrypt: Option<Cipher>, reports: Arc<Reports>) -> Self {
         Self { fd, decrypt, number, counts: Arc::default(), is_recalled: AtomicBool::new(false), reports }
     }
 
@@ -57,10 +60,10 @@ pub struct Tables {
 }
 
 impl Tables {
-    /// None: the event loop has to decide.
-    pub fn admit<'a>(&self, head: &'a [u8]) -> Option<(Permit<'a>, Arc<Loan>)> {
+    /// None: the event loop has to decide. No loan: the container is not open.
+    pub fn admit<'a>(&self, head: &'a [u8]) -> Option<(Permit<'a>, Option<Arc<Loan>>)> {
         let permit = request::check(head, self.key.as_ref()?, SystemTime::UNIX_EPOCH.elapsed().ok()?.as_secs())?;
-        let loan = Arc::clone(self.drives.get(permit.drive_id)?.get(&permit.container)?);
+        let loan = self.drives.get(permit.drive_id).and_then(|containers| containers.get(&permit.container)).cloned();
         Some((permit, loan))
     }
 

@@ -176,6 +176,15 @@ impl Flight {
         Ok(next)
     }
 
+    /// A transfer of a direct file that does not come as words.
+    pub(crate) fn begin(&mut self, operation: Operation, fd: i32, offset: u64, views: &[ForeignView]) {
+        let mut own = std::mem::take(&mut self.views);
+        own.clear();
+        own.extend(views.iter().map(|view| libc::iovec { iov_base: view.address.cast(), iov_len: view.length }));
+        let length = views.iter().map(|view| view.length as u64).sum();
+        *self = Self { active: true, operation, fd, offset, length, direct: true, views: own, ..Self::default() };
+    }
+
     /// Takes the result of one system call and says how the request stands.
     pub(crate) fn advance(&mut self, result: i32) -> Step {
         if result == -libc::EINTR || result == -libc::EAGAIN {

@@ -15,6 +15,7 @@ mod driver;
 mod engine;
 mod flight;
 mod pool;
+mod reactor;
 mod ring;
 mod signal;
 
@@ -22,4 +23,5 @@ pub use arena::{Arena, REGION_BYTES};
 pub use driver::{Driver, Options};
 pub use engine::{Choice, Engine};
 pub use flight::{Flight, ForeignView, HEADER_WORDS, Operation, VIEW_WORDS};
+pub use reactor::{READABLE, Reactor, WRITABLE, Wake};
 pub use signal::Signal;

@@ -121,7 +121,7 @@ impl Ring {
     }
 }
 
-fn set_up(slots: u32) -> io::Result<(IoUring, &'static str)> {
+pub(crate) fn set_up(slots: u32) -> io::Result<(IoUring, &'static str)> {
     let deferred =
         IoUring::builder().setup_submit_all().setup_single_issuer().setup_defer_taskrun().setup_taskrun_flag().dontfork().build(slots);
     match deferred {

@@ -18,8 +18,8 @@ mod window;
 
 pub use handshake::Handshake;
 pub use session::{Session, Settings};
-pub use sieve::{Request, message_start, push_varint};
-pub use socket::{Failure, Socket};
+pub use sieve::{Catcher, Request, Verdict, message_start, push_varint};
+pub use socket::{Failure, Lent, Socket};
 pub use state::Event;
 pub use tls::{Credentials, tls_client, tls_server};
 pub use window::set_window_budget;

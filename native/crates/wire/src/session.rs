@@ -6,7 +6,7 @@
 
 use crate::callbacks::{self, BODY, Call};
 use crate::nghttp2::*;
-use crate::sieve::{Request, Sieve};
+use crate::sieve::{Catcher, Request, Sieve};
 use crate::socket::{Failure, Input, Socket};
 use crate::state::{Event, State, Stream};
 use crate::window::{BUDGET, Window};
@@ -68,6 +68,10 @@ impl Session {
 
     pub fn socket(&self) -> &Socket {
         &self.state.socket
+    }
+
+    pub fn socket_mut(&mut self) -> &mut Socket {
+        &mut self.state.socket
     }
 
     pub fn ready(&mut self, is_readable: bool, is_writable: bool) {
@@ -145,9 +149,21 @@ impl Session {
 
     /// Puts a sieve before the inbox of a stream from which nothing was taken yet.
     pub fn sift(&mut self, id: i32) {
+        self.sift_with(id, None);
+    }
+
+    /// The catcher is offered the payloads.
+    pub fn sift_with(&mut self, id: i32, catcher: Option<Box<dyn Catcher>>) {
         self.sifted = Some(id);
         if let Some(Stream { inbox, sieve, .. }) = self.state.streams.get_mut(&id) {
-            sieve.insert(Sieve::default()).push(&inbox.take_waiting(), inbox);
+            sieve.insert(Sieve::new(catcher)).push(&inbox.take_waiting(), inbox);
+        }
+    }
+
+    /// Goes on with a payload that the catcher has made wait.
+    pub fn offer_again(&mut self, id: i32) {
+        if let Some(Stream { inbox, sieve: Some(sieve), .. }) = self.state.streams.get_mut(&id) {
+            sieve.offer_again(inbox);
         }
     }
 

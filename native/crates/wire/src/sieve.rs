@@ -1,9 +1,10 @@
-//! Takes small frames without a payload out of a hot stream, before they reach its inbox.
+//! Takes small frames without a payload out of a hot stream, before they reach its inbox. A catcher
+//! can take payloads too.
 //!
 //! Format and limits: packages/rpc/src/batch-format.ts and limits.ts. Every other frame goes on to
 //! the inbox as a message of its own, and so does a request that is given back.
 //! Invariants: the inbox gets whole messages, one after the other. The peer gets credit for no more
-//! bytes than it has sent, and for none that wait in the inbox.
+//! bytes than it has sent, and for none that wait in the inbox or for the catcher.
 
 use crate::inbox::Inbox;
 use std::collections::VecDeque;
@@ -25,6 +26,22 @@ pub struct Request {
     pub came: Instant,
 }
 
+#[derive(Debug, PartialEq)]
+pub enum Verdict {
+    Catch,
+    /// The frame goes to the inbox.
+    Pass,
+    /// The frame and all behind it wait for `offer_again`. The window of the stream bounds them.
+    Wait,
+}
+
+/// Gets the frames that have a small head and a payload.
+pub trait Catcher: Send {
+    fn offer(&mut self, head: &[u8], payload_bytes: usize) -> Verdict;
+    /// The next bytes of the payload that it has caught.
+    fn fill(&mut self, bytes: &[u8]);
+}
+
 /// What the next byte belongs to.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Part {
@@ -34,6 +51,12 @@ enum Part {
     BodyStart,
     FrameHeader,
     Request(usize),
+    /// The head of a frame for the catcher, with the length of its payload.
+    Head(usize, usize),
+    /// Nothing: the catcher has made a payload of this length wait.
+    Offered(usize),
+    /// So many bytes go to the catcher.
+    Caught(usize),
     /// So many bytes go to the inbox.
     Passing(usize),
 }
@@ -51,28 +74,85 @@ pub struct Sieve {
     given_back: Vec<u8>,
     /// Credit that the peer has earned. It is negative while the inbox has more than has come.
     credit: isize,
+    catcher: Option<Box<dyn Catcher>>,
+    /// What has come since the catcher has made a payload wait.
+    backlog: VecDeque<u8>,
 }
 
 impl Sieve {
-    pub(crate) fn push(&mut self, mut bytes: &[u8], inbox: &mut Inbox) {
-        self.credit += bytes.len() as isize;
+    pub(crate) fn new(catcher: Option<Box<dyn Catcher>>) -> Self {
+        Self { catcher, ..Self::default() }
+    }
+
+    pub(crate) fn push(&mut self, bytes: &[u8], inbox: &mut Inbox) {
+        let count = self.take(bytes, inbox);
+        self.backlog.extend(&bytes[count..]);
+    }
+
+    pub(crate) fn offer_again(&mut self, inbox: &mut Inbox) {
+        let Part::Offered(payload_bytes) = self.part else { return };
+        self.offer(payload_bytes, inbox);
+        let mut backlog = std::mem::take(&mut self.backlog);
+        while let count @ 1.. = self.take(backlog.as_slices().0, inbox) {
+            backlog.drain(..count);
+        }
+        if !backlog.is_empty() {
+            self.backlog = backlog;
+        }
+    }
+
+    /// Returns how many bytes it has used. These are all, unless a payload has to wait.
+    fn take(&mut self, all: &[u8], inbox: &mut Inbox) -> usize {
+        let mut bytes = all;
         while !bytes.is_empty() && self.failure.is_none() {
             let wanted = match self.part {
                 Part::Prefix => PREFIX_BYTES,
                 Part::BodyStart => self.gathered.len() + 1,
                 Part::FrameHeader => FRAME_HEADER_BYTES,
-                Part::Request(count) | Part::Passing(count) => count,
+                Part::Request(count) | Part::Head(count, _) | Part::Caught(count) | Part::Passing(count) => count,
+                Part::Offered(_) => break,
             };
             let piece;
             (piece, bytes) = bytes.split_at(bytes.len().min(wanted - self.gathered.len()));
-            if let Part::Passing(left) = self.part {
-                self.pass(piece, left - piece.len(), inbox);
-                continue;
+            match self.part {
+                Part::Passing(left) => self.pass(piece, left - piece.len(), inbox),
+                Part::Caught(left) => self.catch(piece, left - piece.len()),
+                _ => {
+                    self.gathered.extend_from_slice(piece);
+                    if self.gathered.len() == wanted {
+                        self.failure = self.end_part(inbox).err();
+                    }
+                }
             }
-            self.gathered.extend_from_slice(piece);
-            if self.gathered.len() == wanted {
-                self.failure = self.end_part(inbox).err();
+        }
+        let count = all.len() - if self.failure.is_none() { bytes.len() } else { 0 };
+        self.credit += count as isize;
+        count
+    }
+
+    /// The head is gathered.
+    fn offer(&mut self, payload_bytes: usize, inbox: &mut Inbox) {
+        match self.catcher.as_mut().map_or(Verdict::Pass, |catcher| catcher.offer(&self.gathered, payload_bytes)) {
+            Verdict::Wait => self.part = Part::Offered(payload_bytes),
+            Verdict::Catch => {
+                self.gathered.clear();
+                self.part = Part::Caught(payload_bytes);
             }
+            Verdict::Pass => {
+                let mut start = message_start(self.gathered.len(), payload_bytes);
+                start.append(&mut self.gathered);
+                self.pass(&start, payload_bytes, inbox);
+            }
+        }
+    }
+
+    fn catch(&mut self, piece: &[u8], left: usize) {
+        if let Some(catcher) = &mut self.catcher {
+            catcher.fill(piece);
+        }
+        self.part = Part::Caught(left);
+        if left == 0 {
+            self.next_frame();
         }
     }
 
@@ -126,6 +206,7 @@ impl Sieve {
             (Part::FrameHeader, &[a, b, c, d, e, f, g, h]) => {
                 self.begin_frame(u32::from_le_bytes([a, b, c, d]) as usize, u32::from_le_bytes([e, f, g, h]) as usize, inbox)?;
             }
+            (Part::Head(_, payload_bytes), _) => self.offer(payload_bytes, inbox),
             _ => {
                 if self.requests.len() == REQUESTS_MAX {
                     return Err("the peer has too many requests without a reply");
@@ -145,8 +226,11 @@ impl Sieve {
             return Err("a message has more than 4096 frames");
         }
         self.gathered.clear();
-        if payload_bytes == 0 && (1..=REQUEST_BYTES_MAX).contains(&head_bytes) {
+        let is_small = (1..=REQUEST_BYTES_MAX).contains(&head_bytes);
+        if is_small && payload_bytes == 0 {
             self.part = Part::Request(head_bytes);
+        } else if is_small && self.catcher.is_some() {
+            self.part = Part::Head(head_bytes, payload_bytes);
         } else {
             self.pass(&message_start(head_bytes, payload_bytes), head_bytes + payload_bytes, inbox);
         }
@@ -182,6 +266,7 @@ pub fn push_varint(target: &mut Vec<u8>, mut value: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::{Arc, Mutex};
 
     fn below(state: &mut u64, end: usize) -> usize {
         *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -204,14 +289,39 @@ mod tests {
         ([&[0], &((batch.len() + body.len()) as u32).to_be_bytes()[..], &batch, &body].concat(), singles)
     }
 
+    /// Gives random verdicts, and keeps what it catches as messages.
+    struct Moody(u64, Arc<Mutex<Vec<u8>>>);
+
+    impl Catcher for Moody {
+        fn offer(&mut self, head: &[u8], payload_bytes: usize) -> Verdict {
+            match below(&mut self.0, 4) {
+                0 => Verdict::Pass,
+                1 | 2 => Verdict::Wait,
+                _ => {
+                    self.fill(&[&message_start(head.len(), payload_bytes), head].concat());
+                    Verdict::Catch
+                }
+            }
+        }
+
+        fn fill(&mut self, bytes: &[u8]) {
+            self.1.lock().unwrap().extend(bytes);
+        }
+    }
+
     /// Feeds the stream in random pieces, and gives every request back at a random time.
     fn sift(seed: &mut u64, mut stream: &[u8]) -> (Sieve, Vec<u8>, usize) {
-        let (mut sieve, mut inbox, mut passed, mut scratch) = (Sieve::default(), Inbox::default(), Vec::new(), [0; 4096]);
+        let caught = Arc::default();
+        let catcher = (below(seed, 3) > 0).then(|| -> Box<dyn Catcher> { Box::new(Moody(*seed, Arc::clone(&caught))) });
+        let (mut sieve, mut inbox, mut passed, mut scratch) = (Sieve::new(catcher), Inbox::default(), Vec::new(), [0; 4096]);
         let (total, mut credit) = (stream.len(), 0);
-        while !stream.is_empty() {
+        while !stream.is_empty() || matches!(sieve.part, Part::Offered(_)) {
             let piece;
             (piece, stream) = stream.split_at(stream.len().min(1 + below(seed, 3) * below(seed, 500)));
             sieve.push(piece, &mut inbox);
+            if below(seed, 4) == 0 {
+                sieve.offer_again(&mut inbox);
+            }
             while let Some(request) = (stream.is_empty() || below(seed, 3) == 0).then(|| sieve.requests.pop_front()).flatten() {
                 sieve.give_back(&request.head, &mut inbox);
             }
@@ -220,8 +330,9 @@ mod tests {
                 passed.extend_from_slice(&scratch[..count]);
                 credit += sieve.take_credit(count);
             }
-            assert!(credit <= total - stream.len());
+            assert!(credit <= total - stream.len() - sieve.backlog.len());
         }
+        passed.append(&mut caught.lock().unwrap());
         (sieve, passed, credit)
     }
 

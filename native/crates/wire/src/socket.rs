@@ -11,6 +11,7 @@ use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::ops::Range;
 use std::os::fd::{AsRawFd, RawFd};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// One read takes at most this much. It fits into the second-level cache.
@@ -22,6 +23,8 @@ const INPUT_BEGIN: usize = RECORD_BYTES + 2048 - 16;
 const _: () = assert!(INPUT_BEGIN >= SEALED_BYTES_MAX);
 /// Reads before others of the event loop get their turn.
 const READS_PER_TURN: usize = 8;
+/// Below this, a copy costs less than the notification of a zero-copy send.
+const LENT_BYTES_MIN: usize = 128 * 1024;
 
 /// Why a connection has ended.
 #[derive(Debug)]
@@ -57,8 +60,32 @@ impl Input {
     }
 }
 
+/// Output that the owner sends itself. It keeps the descriptor open until `close`.
+pub struct Lent {
+    stream: Option<Arc<TcpStream>>,
+    bytes: Vec<u8>,
+}
+
+impl Lent {
+    pub fn fd(&self) -> RawFd {
+        self.stream.as_ref().map_or(-1, AsRawFd::as_raw_fd)
+    }
+
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub fn close(&mut self) {
+        self.stream = None;
+    }
+
+    pub fn into_memory(self) -> Vec<u8> {
+        self.bytes
+    }
+}
+
 pub struct Socket {
-    stream: TcpStream,
+    stream: Arc<TcpStream>,
     tls: Tls,
     peer_chain: Vec<Vec<u8>>,
     reads_left: usize,
@@ -66,6 +93,9 @@ pub struct Socket {
     output: Vec<u8>,
     written_bytes: usize,
     is_blocked: bool,
+    is_lending: bool,
+    /// Nothing is written until `take_back`.
+    is_lent: bool,
 }
 
 impl Socket {
@@ -76,7 +106,17 @@ impl Socket {
             Ok(()) => Tls::Handshake(Box::new(handshake)),
             Err(error) => Tls::Failed(error),
         });
-        Self { stream, tls, peer_chain: Vec::new(), reads_left: 0, output, written_bytes: 0, is_blocked: false }
+        Self {
+            stream: Arc::new(stream),
+            tls,
+            peer_chain: Vec::new(),
+            reads_left: 0,
+            output,
+            written_bytes: 0,
+            is_blocked: false,
+            is_lending: false,
+            is_lent: false,
+        }
     }
 
     pub fn fd(&self) -> RawFd {
@@ -91,6 +131,37 @@ impl Socket {
     /// The kernel did not take everything at the last `flush`.
     pub fn is_blocked(&self) -> bool {
         self.is_blocked
+    }
+
+    /// It is blocked until the kernel reports it as writable.
+    pub fn is_full(&self) -> bool {
+        self.is_blocked && !self.is_lent
+    }
+
+    /// While this is on, large output blocks the socket, and waits for `lend`.
+    pub fn set_lending(&mut self, is_lending: bool) {
+        self.is_lending = is_lending;
+    }
+
+    fn has_loan(&self) -> bool {
+        self.is_lending && !self.is_lent && self.written_bytes == 0 && self.output.len() >= LENT_BYTES_MIN
+    }
+
+    /// The owner sends the result, and then calls `take_back`. `memory` takes the next output.
+    pub fn lend(&mut self, memory: impl FnOnce() -> Vec<u8>) -> Option<Lent> {
+        let bytes = self.has_loan().then(|| std::mem::replace(&mut self.output, memory()))?;
+        self.output.clear();
+        (self.is_lent, self.is_blocked) = (true, true);
+        Some(Lent { stream: Some(Arc::clone(&self.stream)), bytes })
+    }
+
+    /// The socket counts as writable then. It writes the rest itself, and finds out what is wrong.
+    pub fn take_back(&mut self, lent: &Lent, sent_bytes: usize) {
+        self.is_lent = false;
+        self.is_lending &= sent_bytes > 0;
+        if sent_bytes < lent.bytes.len() {
+            (self.output, self.written_bytes) = ([&lent.bytes[..], &self.output].concat(), sent_bytes);
+        }
     }
 
     /// The certificates of the peer in DER. It has proven that it has the key of the first one.
@@ -127,8 +198,12 @@ impl Socket {
     }
 
     pub fn flush(&mut self) {
+        if self.is_lent || self.has_loan() {
+            self.is_blocked = true;
+            return;
+        }
         while self.written_bytes < self.output.len() {
-            match self.stream.write(&self.output[self.written_bytes..]).map_err(|error| error.kind()) {
+            match (&*self.stream).write(&self.output[self.written_bytes..]).map_err(|error| error.kind()) {
                 Ok(count) => self.written_bytes += count,
                 Err(ErrorKind::Interrupted) => {}
                 Err(ErrorKind::WouldBlock) => break,
@@ -212,7 +287,7 @@ impl Socket {
             let begin = INPUT_BEGIN - input.unread.len();
             input.bytes.copy_within(input.unread.clone(), begin);
             input.unread = begin..INPUT_BEGIN;
-            match self.stream.read(&mut input.bytes[INPUT_BEGIN..]) {
+            match (&*self.stream).read(&mut input.bytes[INPUT_BEGIN..]) {
                 Ok(0) => return Err(Failure::Ended),
                 Ok(count) => {
                     // A read that does not fill the buffer has taken all there was.
@@ -226,6 +301,15 @@ impl Socket {
             }
         }
         Ok(false)
+    }
+}
+
+impl Drop for Socket {
+    /// A send of the owner must not wait for a peer that does not read.
+    fn drop(&mut self) {
+        if self.is_lent {
+            self.break_off();
+        }
     }
 }
 

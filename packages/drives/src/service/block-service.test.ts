@@ -20,6 +20,7 @@ await probe.shutDown();
 const threadCounts = probe.kind === "io_uring" ? [1, 2, 8] : [];
 if (threadCounts.length === 0) console.log("skipped: drive threads, because this machine refuses io_uring");
 
+const threadKinds: BlockBedKind[] = threadCounts.length === 0 ? [] : [...threadCounts, "epoll", "zeroCopy"];
 const content = randomBytes(2 << 20);
 const patiently = { timeout: 60_000 };
 
@@ -42,8 +43,8 @@ function lendInstead(bed: BlockBed, { container }: TicketPlace, fd: number): () 
   return recall;
 }
 
-describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block service: %s", (kind) => {
-  const hasThreads = typeof kind === "number";
+describe.each<BlockBedKind>(["memory", "no io_uring", ...threadKinds])("block service: %s", (kind) => {
+  const hasThreads = threadKinds.includes(kind);
 
   test("a ticket opens its own fragment, and nothing else does", patiently, async () => {
     await using bed = await BlockBed.open(kind);
@@ -54,10 +55,10 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
     expect([await outcome(mount, good), await outcome(mount, good, 4096), await outcome(mount, good, 0, 8192)]).toEqual(
       Array(3).fill("right"),
     );
-    expect(bed.loopCount).toBe(hasThreads ? 1 : 3);
+    expect(bed.loopCount).toBe(hasThreads ? 0 : 3);
     const counts = [1, 2].map(() => bed.containers.takeThreadReads("d").reduce((quick, slow) => quick + slow));
-    expect(counts).toEqual([hasThreads ? 2 : 0, 0]);
-    expect(bed.threads.description).toContain(hasThreads ? `by ${kind} drive thread` : "on the event loop");
+    expect(counts).toEqual([hasThreads ? 3 : 0, 0]);
+    expect(bed.threads.description).toContain(hasThreads ? `by ${typeof kind === "number" ? kind : 2} drive thread` : "on the event loop");
     expect(bed.threads.slowIo).toMatch(hasThreads ? /^$/ : kind === "memory" ? /^no / : /^no io_uring/);
     await expect.poll(() => bed.meteredBytes, patiently).toBe(16_384);
 
@@ -111,7 +112,9 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
         const lengthBytes = 4096 * (number === 0 ? 200 + step : 1 + ((step * 37) % 90));
         answers.push(outcome(mount, ticket, step * 4096, lengthBytes), outcome(mount, ticket, 1));
         const payload = [content.subarray(step, step + lengthBytes)];
-        mount.connection.send({ head: encodePushedName({ token: `${lengthBytes}`, index: step }), payload });
+        const name = { token: `${lengthBytes} of ${number}`, index: step };
+        bed.listPush(name);
+        mount.connection.send({ head: encodePushedName(name), payload });
         await mount.connection.drained();
       }
       mount.connection.resume();
@@ -120,7 +123,7 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
     await Promise.all(mounts.map(run));
     expect(bed.loopCount - beforeCount).toBe(mounts.length * (hasThreads ? 24 : 48));
     await expect.poll(() => bed.pushed.length, patiently).toBe(mounts.length * 24);
-    expect(bed.pushed.every(({ name, bytes }) => bytes.equals(content.subarray(name.index, name.index + Number(name.token))))).toBe(true);
+    expect(bed.pushed.every(({ name, bytes }) => bytes.equals(content.subarray(name.index, name.index + parseInt(name.token))))).toBe(true);
   });
 
   test.skipIf(kind === "memory")("a stream ends cleanly inside large replies, and a revocation cuts it", patiently, async () => {
@@ -175,10 +178,27 @@ describe.each(threadCounts.slice(0, 2))("%i drive threads", (threadCount) => {
 });
 
 test.skipIf(threadCounts.length === 0)("drive threads decrypt what they read from an encrypted drive", patiently, async () => {
-  await using bed = await BlockBed.open(2, true);
+  await using bed = await BlockBed.open(2, { isEncrypted: true });
   await bed.store(randomBytes(4096));
   const [{ ticket }, mount] = [await bed.store(content), await bed.mount()];
   expect(await outcome(mount, ticket)).toBe("right");
   expect(await Promise.all([outcome(mount, ticket, 8192), outcome(mount, ticket, 4096, 1 << 20)])).toEqual(["right", "right"]);
-  expect(bed.loopCount).toBe(1);
+  expect(bed.loopCount).toBe(0);
+});
+
+test.skipIf(threadCounts.length === 0)("the window of a link grows while its reads wait for a drive", patiently, async () => {
+  await using bed = await BlockBed.open(1);
+  const [quick, mount] = [await bed.store(content), await bed.mount()];
+  execFileSync("mkfifo", [join(bed.directory, "slow")], patiently);
+  await using slow = await open(join(bed.directory, "slow"), "r+");
+  const place = { ...quick.place, container: 99 };
+  const [recall, ticket] = [lendInstead(bed, place, slow.fd), bed.tickets.issue(place)];
+  // Three slow reads leave a quarter of the first window, and the last read needs more.
+  expect(await outcome(mount, quick.ticket)).toBe("right");
+  const waiting = [0, 1, 2].map(() => mount.read(ticket, 0, 1 << 20));
+  const passing = [0, 1, 2, 3].map(() => outcome(mount, quick.ticket, 0, 1 << 20));
+  const large = outcome(mount, quick.ticket, 0, 2 << 20);
+  expect(await Promise.all([...passing, large])).toEqual(Array(5).fill("right"));
+  await slow.writeFile(Buffer.alloc(3 << 20));
+  await Promise.all([...waiting, recall()]);
 });

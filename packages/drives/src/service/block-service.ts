@@ -1,6 +1,6 @@
 /**
  * The service "Blocks" of a node: mounts read fragments from its drives, with tickets. They also
- * push new fragments to its inbox. Drive threads answer most reads before they come here.
+ * push new fragments to its inbox. Drive threads take most of both before they come here.
  *
  * Invariants: no byte outside the place of a valid ticket leaves. Replies hold a bounded part of
  * the pool, so mounts that do not read them cannot stop the writes of this node.
@@ -29,14 +29,15 @@ export interface BlockServiceParts {
   readonly threads?: BlockThreads;
   readonly containers: Pick<NodeContainers, "get" | "takeThreadReads">;
   readonly tickets: Pick<Tickets, "check">;
-  readonly inbox: Pick<FragmentInbox, "put">;
+  readonly inbox: Pick<FragmentInbox, "put" | "orderThreads">;
   readonly pool: BufferPool;
   readonly logger: Logger;
 }
 
-/** Reads that run or whose replies wait: of all mounts, and of one. */
-const busyBytesMax = 12 << 20;
-const busyBytesPerMountMax = 4 << 20;
+/** Reads that run or whose replies wait: this for one mount, or a sixteenth of a larger pool. */
+const mountBytesMin = 4 << 20;
+/** All mounts together get so many times as much. */
+const mountShares = 3;
 
 interface Mount {
   readonly connection: Connection;
@@ -47,19 +48,32 @@ interface Mount {
 
 export class BlockService {
   readonly #parts: BlockServiceParts;
-  readonly #budget = new ByteBudget(busyBytesMax);
+  readonly #mountBytes: number;
+  readonly #budget: ByteBudget;
 
   constructor(parts: BlockServiceParts) {
     this.#parts = parts;
+    this.#mountBytes = Math.max(mountBytesMin, parts.pool.statistics.sizeBytes / 16);
+    this.#budget = new ByteBudget(mountShares * this.#mountBytes);
     const { threads, meter } = parts;
     if (threads === undefined) return;
     parts.containers.takeThreadReads = (driveId) => threads.takeCounts(driveId);
+    parts.inbox.orderThreads = (order, onCame) => threads.order(order, onCame);
+    threads.onWanted = (driveId, container) => this.#lend(threads, driveId, container);
     threads.onRead = (bytes, tookMs) => meter?.onRead(bytes, meter.nowMs() - tookMs);
+  }
+
+  async #lend(threads: BlockThreads, driveId: string, container: number): Promise<void> {
+    const { containers } = this.#parts;
+    const drive = containers.get(driveId);
+    await drive?.withFile(container, (file) => {
+      if (containers.get(driveId) === drive) threads.lend(driveId, container, file);
+    });
   }
 
   /** The listener closes the connection when the node stops. */
   accept(connection: Connection): void {
-    const mount: Mount = { connection, budget: new ByteBudget(busyBytesPerMountMax), openCount: 0, isClosed: false };
+    const mount: Mount = { connection, budget: new ByteBudget(this.#mountBytes), openCount: 0, isClosed: false };
     const drop = (reason: unknown): Promise<void> => {
       if (!mount.isClosed)
         this.#parts.logger.info("closing a stream of blocks", { peer: connection.peer, reason: CfsError.from(reason).message });
@@ -111,7 +125,7 @@ export class BlockService {
   }
 
   #read(mount: Mount, { id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Promise<void> {
-    const { tickets, containers, pool, threads } = this.#parts;
+    const { tickets, containers, pool } = this.#parts;
     const place = tickets.check(ticket);
     if (
       offsetBytes % blockBytes !== 0 ||
@@ -127,9 +141,6 @@ export class BlockService {
         const drive = containers.get(place.driveId);
         if (drive === null) throw new CfsError("NO_DEVICE", `drive ${place.driveId} is not in service on this node`);
         await drive.read(place, offsetBytes, buffer);
-        // Another reader may be opening it again, and hears why that fails.
-        const file = threads && (await drive.openFile(place.container)?.catch(() => undefined));
-        if (file !== undefined && containers.get(place.driveId) === drive) threads?.lend(place.driveId, place.container, file);
         await send(mount, encodeBlocksReply({ id, errno: 0, text: "" }), [buffer]);
       } finally {
         pool.give(buffer);

@@ -1,6 +1,6 @@
 /**
- * The drive threads of a node, with the two tables that they work by: the key of tickets, and the
- * containers that are open (docs/adr/0040).
+ * The drive threads of a node, with the tables that they work by: the key of tickets, the
+ * containers that are open, and the orders for pushed fragments (docs/adr/0123).
  *
  * A thread answers a read only with its bytes. Every other request reaches block-service.ts, and
  * so does a read that has failed. So the threads have no rule and no error of their own.
@@ -8,8 +8,12 @@
 import { assert, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { DriveThreads } from "@cfs/native";
+import type { DriveThreadsOptions } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
-import type { Io, IoFile } from "@cfs/storage";
+import { encodePushedName } from "@cfs/session";
+import type { Io, IoFile, StorableFragment } from "@cfs/storage";
+import { pushWaitMs } from "./fragment-inbox.ts";
+import type { StoreOrder } from "./fragment-inbox.ts";
 import type { Tickets } from "./tickets.ts";
 
 export interface BlockThreadsParts {
@@ -19,13 +23,20 @@ export interface BlockThreadsParts {
   readonly logger: Logger;
 }
 
+export interface BlockThreadsOptions extends Pick<DriveThreadsOptions, "sockets"> {
+  readonly threadCount: number;
+  /** See `Budget`. */
+  readonly transferBytes: number;
+}
+
 /** The figures of reads come in batches of this time. */
 const meterMs = 200;
 
 export class BlockThreads {
   readonly #parts: BlockThreadsParts;
   readonly #threadCount: number;
-  /** Null until the first stream comes. */
+  readonly #options: BlockThreadsOptions;
+  /** Null until the first stream or order comes. */
   #threads: DriveThreads | null = null;
   #cancelMeter: (() => void) | null = null;
   /** Why the last stream has stayed on the event loop. */
@@ -33,11 +44,14 @@ export class BlockThreads {
   #isClosed = false;
   /** Hears of each read that a thread has answered. */
   onRead: (bytes: number, tookMs: number) => void = () => {};
+  /** Lends a container that reads wait for. If it does not, the event loop gets them. */
+  onWanted: (driveId: string, container: number) => Promise<void> = () => Promise.resolve();
 
-  /** With 0 threads, or without io_uring, the event loop answers all reads. */
-  constructor(parts: BlockThreadsParts, { threadCount }: { readonly threadCount: number }) {
+  /** With 0 threads, or without io_uring, the event loop does all work. */
+  constructor(parts: BlockThreadsParts, options: BlockThreadsOptions) {
     this.#parts = parts;
-    this.#threadCount = parts.io.kind === "io_uring" ? threadCount : 0;
+    this.#threadCount = parts.io.kind === "io_uring" ? options.threadCount : 0;
+    this.#options = options;
   }
 
   /** For people: which slower path this node takes, and why. Empty if it takes none. */
@@ -57,14 +71,37 @@ export class BlockThreads {
 
   /** Call it before `onFrames` is set. Local streams and those with libfabric stay as they are. */
   take(connection: Connection): void {
-    if (this.#threadCount === 0 || this.#isClosed || connection.handOver === undefined) return;
-    try {
-      this.#threads ??= new DriveThreads(this.#threadCount, {
-        onReads: () => (this.#cancelMeter ??= this.#parts.clock.after(meterMs, () => this.#meter())),
-        onFailed: (reason) => assert(false, `drive threads never end by themselves, but one has: ${reason}`),
-      });
+    if (connection.handOver === undefined) return;
+    this.#withThreads((threads) => {
       this.renewKey();
-      if (connection.handOver(this.#threads)) this.#problem = null;
+      if (connection.handOver?.(threads) === true) this.#problem = null;
+    });
+  }
+
+  /** See `DriveThreads.order`. An order can come before the stream of its mount. */
+  order(order: StoreOrder, onCame: (fragment: StorableFragment) => void): () => void {
+    let release = (): void => undefined;
+    this.#withThreads((threads) => (release = threads.order(encodePushedName(order), order.seed, onCame)));
+    return release;
+  }
+
+  #open(): DriveThreads {
+    const { transferBytes, sockets } = this.#options;
+    return new DriveThreads(
+      { threadsMax: this.#threadCount, pushBytes: transferBytes, readBytes: transferBytes / 2, pushWaitMs, sockets },
+      {
+        onReads: () => (this.#cancelMeter ??= this.#parts.clock.after(meterMs, () => this.#meter())),
+        // The event loop meets a failure again when it reads, and reports it then.
+        onWanted: (driveId, container, done) => void this.onWanted(driveId, container).then(done, done),
+        onFailed: (reason) => assert(false, `drive threads never end by themselves, but one has: ${reason}`),
+      },
+    );
+  }
+
+  #withThreads(work: (threads: DriveThreads) => void): void {
+    if (this.#threadCount === 0 || this.#isClosed) return;
+    try {
+      work((this.#threads ??= this.#open()));
     } catch (reason) {
       const { text } = CfsError.from(reason);
       if (this.#problem === null) this.#parts.logger.warn("no drive thread starts, so direct reads are slower", { reason: text });

@@ -4,16 +4,16 @@ import type { Span } from "@cfs/core";
 import { limits } from "@cfs/rpc";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { fragmentBlockBytes as blockBytes, termByShard } from "@cfs/storage";
-import type { Containers, ShardTerm } from "@cfs/storage";
+import type { Containers, ShardTerm, StorableFragment } from "@cfs/storage";
 import type { DriveServiceParts } from "./drive-service.ts";
 import { backgroundIdMin, containersPerReply, decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
 import type { DriveReply, DriveRequest, StoredPlace } from "./drives-format.ts";
 
-/** Payload and replies of requests that run at once. */
-const busyBytesMax = 16 << 20;
+/** Payload and replies of requests that run at once: this, or a quarter of a larger pool. */
+const busyBytesMin = 16 << 20;
 const busyCountMax = 256;
-/** The connection is paused while more payload than this waits. */
-const heldBytesMax = 24 << 20;
+/** The connection is paused while so many times as much payload waits. */
+const heldShare = 1.5;
 /** What a request costs beside its bulk. */
 const requestBytes = 4096;
 /** The longest payload of the log, about. */
@@ -50,6 +50,7 @@ export class DriveServiceLink {
   readonly #connection: Connection;
   readonly #owner: LinkOwner;
   readonly #waiting: Fifo<Task> = new Fifo();
+  readonly #busyBytesMax: number;
   #busyBytes = 0;
   #busyCount = 0;
   /** Of requests that came and have no answer. */
@@ -63,6 +64,7 @@ export class DriveServiceLink {
     this.#parts = parts;
     this.#connection = connection;
     this.#owner = owner;
+    this.#busyBytesMax = Math.max(busyBytesMin, parts.pool.statistics.sizeBytes / 4);
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = () => this.#end();
   }
@@ -88,7 +90,7 @@ export class DriveServiceLink {
       }
     }
     this.#work();
-    if (this.#heldBytes <= heldBytesMax || this.#isPaused) return;
+    if (this.#heldBytes <= heldShare * this.#busyBytesMax || this.#isPaused) return;
     this.#isPaused = true;
     this.#connection.pause();
   }
@@ -100,7 +102,7 @@ export class DriveServiceLink {
   #work(): void {
     while (this.#busyCount < busyCountMax) {
       const next = this.#waiting.first;
-      if (next === undefined || (this.#busyCount > 0 && this.#busyBytes + next.costBytes > busyBytesMax)) return;
+      if (next === undefined || (this.#busyCount > 0 && this.#busyBytes + next.costBytes > this.#busyBytesMax)) return;
       this.#waiting.shift();
       this.#busyCount++;
       this.#busyBytes += next.costBytes;
@@ -124,7 +126,7 @@ export class DriveServiceLink {
       this.#busyBytes -= task.costBytes;
       this.#work();
     });
-    if (!this.#isPaused || this.#heldBytes > heldBytesMax / 2) return;
+    if (!this.#isPaused || this.#heldBytes > (heldShare * this.#busyBytesMax) / 2) return;
     this.#isPaused = false;
     this.#connection.resume();
   }
@@ -256,7 +258,11 @@ export class DriveServiceLink {
     );
   }
 
-  async #write(request: DriveRequest & { readonly driveId: string }, fragment: Uint8Array, isBackground = false): Promise<StoredPlace> {
+  async #write(
+    request: DriveRequest & { readonly driveId: string },
+    fragment: StorableFragment,
+    isBackground = false,
+  ): Promise<StoredPlace> {
     const { driveId } = request;
     const containers = await this.#containers(driveId);
     try {

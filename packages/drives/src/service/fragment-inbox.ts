@@ -1,16 +1,18 @@
 /**
  * Fragments that mounts have pushed to this node. They wait in memory until a serving node orders
- * them onto a drive. Order and fragment can come in any sequence.
+ * them onto a drive. Order and fragment can come in any sequence. The drive threads hold those of
+ * their streams, so an order waits both here and there.
  *
  * Invariant: no mount changes a drive. A fragment without an order is forgotten after seconds.
  */
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
+import { HeldFragment } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import type { PushedName } from "@cfs/session";
 import { digestOf } from "@cfs/storage";
-import type { BufferPool, ExpectedSegment, FragmentDigest } from "@cfs/storage";
+import type { BufferPool, ExpectedSegment, FragmentDigest, StorableFragment } from "@cfs/storage";
 import { payloadPool } from "./payload-pool.ts";
 
 export interface FragmentInboxParts {
@@ -25,6 +27,9 @@ export interface Receipt<Place = FragmentPlace> {
   readonly place: Place;
   readonly digest: FragmentDigest;
 }
+
+/** See `DriveThreads.order`. */
+export type OrderThreads = (order: StoreOrder, onCame: (fragment: StorableFragment) => void) => () => void;
 
 type Source = Pick<Connection, "pause" | "resume">;
 
@@ -41,11 +46,12 @@ const waitingMax = 4_096;
 export class FragmentInbox {
   readonly #parts: FragmentInboxParts;
   readonly #fragments = new Map<string, { readonly bytes: Uint8Array; readonly cancel: () => void }>();
-  readonly #orders = new Map<string, (bytes: Uint8Array | null) => void>();
+  readonly #orders = new Map<string, (fragment: StorableFragment | null) => void>();
   readonly #paused = new Set<Source>();
   /** Of fragments that wait or are being stored. */
   #heldBytes = 0;
   #isClosed = false;
+  orderThreads: OrderThreads | null = null;
 
   constructor(parts: FragmentInboxParts) {
     this.#parts = parts;
@@ -76,12 +82,35 @@ export class FragmentInbox {
     return copy;
   }
 
-  /** Waits for the fragment, checks it, and lends it to `store` in memory of the pool. */
-  async store<Place>(order: StoreOrder, store: (fragment: Uint8Array) => Promise<Place>): Promise<Receipt<Place>> {
-    const { pool, clusterId } = this.#parts;
+  /** Waits for the fragment, checks it, and lends it to `store`. */
+  async store<Place>(order: StoreOrder, store: (fragment: StorableFragment) => Promise<Place>): Promise<Receipt<Place>> {
     const key = `${order.token}/${order.index}`;
-    const bytes = this.#take(key) ?? (await this.#waitFor(key));
-    if (bytes === null) throw new CfsError("TIMED_OUT", `fragment ${order.index} of segment ${order.segment} did not come from its mount`);
+    const own = this.#take(key);
+    if (own !== null) return this.#storeBytes(own, order, store);
+    const coming = this.#waitFor(key);
+    const waiting = this.#orders.get(key);
+    const release =
+      coming &&
+      this.orderThreads?.(order, (fragment) => {
+        // Another order with this name has another seed.
+        if (this.#orders.get(key) !== waiting) return;
+        if (!(fragment instanceof HeldFragment)) this.#heldBytes += fragment.length;
+        waiting?.(fragment);
+      });
+    try {
+      const came = await coming;
+      if (came === null) throw new CfsError("TIMED_OUT", `fragment ${order.index} of segment ${order.segment} did not come from its mount`);
+      if (!(came instanceof HeldFragment)) return await this.#storeBytes(came, order, store);
+      const digest = digestOf(came, order, this.#parts.clusterId);
+      return { place: await store(came), digest };
+    } finally {
+      release?.();
+    }
+  }
+
+  /** Drives take only what lies in the pool. */
+  async #storeBytes<Place>(bytes: Uint8Array, order: StoreOrder, store: (fragment: Uint8Array) => Promise<Place>): Promise<Receipt<Place>> {
+    const { pool, clusterId } = this.#parts;
     let copy: Uint8Array | null = null;
     try {
       const digest = digestOf(bytes, order, clusterId);
@@ -106,14 +135,14 @@ export class FragmentInbox {
     if (bytes !== null) this.#release(bytes);
   }
 
-  #waitFor(key: string): Promise<Uint8Array | null> | null {
+  #waitFor(key: string): Promise<StorableFragment | null> | null {
     if (this.#isClosed || this.#orders.size >= waitingMax || this.#orders.has(key)) return null;
     return new Promise((resolve) => {
       const cancel = this.#parts.clock.after(pushWaitMs, () => this.#orders.get(key)?.(null));
-      this.#orders.set(key, (bytes) => {
+      this.#orders.set(key, (fragment) => {
         cancel();
         this.#orders.delete(key);
-        resolve(bytes);
+        resolve(fragment);
       });
     });
   }

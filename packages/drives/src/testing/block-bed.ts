@@ -8,16 +8,26 @@ import type { Connection } from "@cfs/rpc";
 import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
 import { decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
 import type { PushedName } from "@cfs/session";
-import { Drive, DriveKeys, MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
-import type { Io } from "@cfs/storage";
+import { AbandonableIo, Drive, DriveKeys, MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
+import type { Containers, Io } from "@cfs/storage";
 import { BlockService } from "../service/block-service.ts";
 import { BlockThreads } from "../service/block-threads.ts";
+import { FragmentInbox } from "../service/fragment-inbox.ts";
 import { payloadPool } from "../service/payload-pool.ts";
 import { Tickets } from "../service/tickets.ts";
 import type { TicketPlace } from "../service/tickets.ts";
 
-/** A number is a count of drive threads. */
-export type BlockBedKind = "memory" | "no io_uring" | number;
+/** A number is a count of drive threads. "epoll" and "zeroCopy" have two, which use that way. */
+export type BlockBedKind = "memory" | "no io_uring" | "epoll" | "zeroCopy" | number;
+
+export interface BlockBedOptions {
+  readonly isEncrypted?: boolean;
+  /** Without it, the pushes that reach the event loop are listed in `pushed`. */
+  readonly hasInbox?: boolean;
+  readonly transferBytes?: number;
+}
+
+export const blockBedCluster: string = "ab".repeat(16);
 
 export class TestMount {
   readonly connection: Connection;
@@ -48,7 +58,7 @@ export class TestMount {
 }
 
 async function encrypting(io: Io, directory: string): Promise<Io> {
-  const [parts, id] = [{ io, clock, random: seededRandom(1) }, "ab".repeat(16)];
+  const [parts, id] = [{ io, clock, random: seededRandom(1) }, blockBedCluster];
   const keys = await DriveKeys.open(parts, { command: `echo ${id}${id}` });
   using drive = await Drive.format({ ...parts, keys }, directory, { clusterId: id as ClusterId, nodeId: id as NodeId });
   await keys.admit(drive);
@@ -63,7 +73,8 @@ export class BlockBed {
   readonly pushed: { readonly name: PushedName; readonly bytes: Buffer }[] = [];
   readonly accepted: Connection[] = [];
   readonly tickets: Tickets = new Tickets({ clock, secret: () => this.secret });
-  readonly io: Io;
+  readonly io: AbandonableIo;
+  readonly inbox: FragmentInbox;
   readonly directory: string;
   readonly containers: NodeContainers;
   readonly threads: BlockThreads;
@@ -72,27 +83,31 @@ export class BlockBed {
   /** Revokes the certificate of all mounts. */
   revoke: () => void = () => {};
 
-  private constructor(io: Io, directory: string, threadCount: number) {
+  private constructor(below: Io, directory: string, kind: BlockBedKind, { transferBytes = 32 << 20 }: BlockBedOptions) {
+    const [io, threadCount] = [new AbandonableIo(below), typeof kind === "number" ? kind : 2];
+    const sockets = kind === "epoll" || kind === "zeroCopy" ? kind : undefined;
     this.io = io;
+    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId: blockBedCluster });
     this.directory = directory;
     this.containers = new NodeContainers(io);
-    this.threads = new BlockThreads({ io, tickets: this.tickets, clock, logger: silentLogger }, { threadCount });
+    this.threads = new BlockThreads({ io, tickets: this.tickets, clock, logger: silentLogger }, { threadCount, transferBytes, sockets });
     this.#stack.defer(() => this.threads.close());
     this.#stack.defer(() => this.containers.close());
+    this.#stack.defer(() => this.inbox.close());
   }
 
-  static async open(kind: BlockBedKind, isEncrypted = false): Promise<BlockBed> {
+  static async open(kind: BlockBedKind, options: BlockBedOptions = {}): Promise<BlockBed> {
     const engine = kind === "no io_uring" ? "threads" : "automatic";
     const io = kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine });
     const directory = kind === "memory" ? "/d" : await mkdtemp(fileURLToPath(new URL("../../node_modules/blocks-", import.meta.url)));
-    const bed = new BlockBed(isEncrypted ? await encrypting(io, directory) : io, directory, typeof kind === "number" ? kind : 2);
+    const bed = new BlockBed(options.isEncrypted === true ? await encrypting(io, directory) : io, directory, kind, options);
     await io.makeDirectory(directory);
     await (await bed.containers.open("d", directory)).beginTerm(1);
-    await bed.#listen();
+    await bed.#listen(options);
     return bed;
   }
 
-  async #listen(): Promise<void> {
+  async #listen({ hasInbox = false }: BlockBedOptions): Promise<void> {
     const { io, containers, threads } = this;
     const pool = payloadPool(io.pool);
     const put = (name: PushedName, bytes: Uint8Array): void => {
@@ -108,7 +123,7 @@ export class BlockBed {
       containers,
       threads,
       meter,
-      inbox: { put },
+      inbox: hasInbox ? this.inbox : { put, orderThreads: null },
       tickets: { check },
       pool: io.pool,
       logger: silentLogger,
@@ -140,13 +155,27 @@ export class BlockBed {
     };
   }
 
+  get drive(): Containers {
+    const drive = this.containers.get("d");
+    if (drive === null) throw new Error("the drive is not in service");
+    return drive;
+  }
+
+  /** Lists in `pushed` what a thread receives with this name. It must be no valid fragment. */
+  listPush(name: PushedName): void {
+    const order = { ...name, segment: 1, k: 1, m: 0, rawBytes: 0, seed: new Uint8Array(0) };
+    const release = this.threads.order(order, (bytes) => {
+      if (bytes instanceof Uint8Array) this.pushed.push({ name, bytes: Buffer.from(bytes) });
+      release();
+    });
+  }
+
   async mount(): Promise<TestMount> {
     return new TestMount(await this.#connect());
   }
 
   async store(bytes: Uint8Array): Promise<{ readonly place: TicketPlace; readonly ticket: Uint8Array }> {
-    const [drive, fragment] = [this.containers.get("d"), this.io.pool.take(bytes.length)];
-    if (drive === null) throw new Error("the drive is not in service");
+    const [drive, fragment] = [this.drive, this.io.pool.take(bytes.length)];
     fragment.set(bytes);
     const place = { ...(await drive.store(fragment, 1)), driveId: "d", sizeBytes: bytes.length };
     this.io.pool.give(fragment);

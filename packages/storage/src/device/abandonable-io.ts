@@ -7,9 +7,11 @@
  * own time.
  */
 import type { CfsError } from "@cfs/core";
+import type { HeldFragment } from "@cfs/native";
 
 import { Abandonment } from "./abandonment.ts";
 import type { BufferPool } from "./buffer-pool.ts";
+import { writeHeld } from "./io.ts";
 import type { Io, IoFile, IoKind, OpenOptions } from "./io.ts";
 
 export class AbandonableIo implements Io {
@@ -57,6 +59,11 @@ export class AbandonableIo implements Io {
 
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void> {
     return this.#move(file, views, () => this.below.write(file, views, offsetBytes));
+  }
+
+  /** The thread keeps the memory until the drive answers. */
+  writeHeld(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number): Promise<void> {
+    return this.#waits.run(file.path, () => writeHeld(this.below, file, fragments, offsetBytes));
   }
 
   syncData(file: IoFile): Promise<void> {

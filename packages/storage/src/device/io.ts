@@ -12,7 +12,8 @@
  * Requests run concurrently and in no order; who needs one waits for the first. Buffers are borrowed until the promise settles:
  * they must not be changed, given back or transferred before. Every failure is a CfsError that names path, offset and length.
  */
-import type { SectorCipher } from "@cfs/native";
+import { assert } from "@cfs/core";
+import type { ContainerCipher, HeldFragment, SectorCipher } from "@cfs/native";
 
 import type { BufferPool } from "./buffer-pool.ts";
 
@@ -68,6 +69,11 @@ export interface Io {
   read(file: IoFile, target: Uint8Array, offsetBytes: number): Promise<number>;
   /** Writes all views, one after the other, from `offsetBytes`; resolves when all of it is written. After an error any part may be. */
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void>;
+  /**
+   * As `write`, but the drive thread that holds the fragments moves their bytes. Missing where a
+   * file has no descriptor. Only the filter that encrypts gives `encryption`.
+   */
+  writeHeld?(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number, encryption?: ContainerCipher): Promise<void>;
   syncData(file: IoFile): Promise<void>;
   /** Reserves space; what was never written reads as zeros; extends the size. */
   allocate(file: IoFile, offsetBytes: number, lengthBytes: number): Promise<void>;
@@ -98,8 +104,13 @@ export const openPlain: OpenOptions = { direct: false, dataSync: false, create: 
 /** For journals: direct and durable. */
 export const openDurable: OpenOptions = { ...openPlain, direct: true, dataSync: true, lifetime: "journal" };
 
-export function lengthOf(views: readonly Uint8Array[]): number {
+export function writeHeld(io: Io, ...request: Parameters<NonNullable<Io["writeHeld"]>>): Promise<void> {
+  assert(io.writeHeld !== undefined, "drive threads hold fragments only for files with a descriptor");
+  return io.writeHeld(...request);
+}
+
+export function lengthOf(views: readonly { readonly length: number }[]): number {
   let sum = 0;
-  for (const view of views) sum += view.byteLength;
+  for (const view of views) sum += view.length;
   return sum;
 }

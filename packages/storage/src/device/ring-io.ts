@@ -11,6 +11,7 @@
 import { assert, CfsError } from "@cfs/core";
 import {
   descriptorCalls,
+  HeldFragment,
   isPageMemory,
   openRing,
   ringCompletionWords,
@@ -20,7 +21,7 @@ import {
   ringViewsMax,
   ringViewWords,
 } from "@cfs/native";
-import type { Ring, RingEngine } from "@cfs/native";
+import type { ContainerCipher, Ring, RingEngine } from "@cfs/native";
 
 import { BufferPool } from "./buffer-pool.ts";
 import * as controlPlane from "./control-plane.ts";
@@ -161,6 +162,17 @@ export class RingIo implements Io {
 
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void> {
     return this.#request("write", file, views, offsetBytes, lengthOf(views)) as Promise<unknown> as Promise<void>;
+  }
+
+  async writeHeld(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number, encryption?: ContainerCipher): Promise<void> {
+    const own = this.#own(file, "write");
+    own.requestCount++;
+    try {
+      const errno = await HeldFragment.write(fragments, own.fd, offsetBytes, encryption);
+      if (errno !== 0) throw failureOf({ operation: "write", file: own, offsetBytes, lengthBytes: lengthOf(fragments) }, errno);
+    } finally {
+      this.#leave(own);
+    }
   }
 
   syncData(file: IoFile): Promise<void> {
@@ -418,11 +430,13 @@ function checkViews(file: RingFile, views: readonly Uint8Array[], offsetBytes: n
   }
 }
 
-function nameOf(request: Request): string {
+type Described = Pick<Request, "operation" | "file" | "offsetBytes" | "lengthBytes">;
+
+function nameOf(request: Described): string {
   return `${request.operation} ${request.file.path} at ${request.offsetBytes}, ${request.lengthBytes} bytes`;
 }
 
-function failureOf(request: Request, errno: number): CfsError {
+function failureOf(request: Described, errno: number): CfsError {
   const { file, offsetBytes, lengthBytes, operation } = request;
   return CfsError.fromErrno(errno, `${nameOf(request)}: failed with errno ${errno}`, {
     details: { operation, path: file.path, offsetBytes, lengthBytes, errno },

@@ -5,10 +5,10 @@
  * memory. That is not the shared pool: callers hold its buffers, and would wait for each other.
  */
 import { assert, CfsError } from "@cfs/core";
-import type { SectorCipher } from "@cfs/native";
+import type { HeldFragment, SectorCipher } from "@cfs/native";
 
 import type { BufferPool } from "../device/buffer-pool.ts";
-import { lengthOf } from "../device/io.ts";
+import { lengthOf, writeHeld } from "../device/io.ts";
 import type { Io, IoFile, OpenOptions } from "../device/io.ts";
 import { cutViews } from "../segment/stored-range.ts";
 
@@ -89,6 +89,14 @@ export class EncryptedFile implements IoFile {
     } finally {
       scratch.give(sectors);
     }
+  }
+
+  /** The thread encrypts in its own memory. */
+  async writeHeld(fragments: readonly HeldFragment[], offsetBytes: number): Promise<void> {
+    if (this.#isClosing) throw new CfsError("BAD_HANDLE", `write ${this.path}: the file is closed`);
+    const { file, cipher } = this.backing;
+    assert(cipher !== undefined, "only containers that were begun after the drive was opened take fragments");
+    await writeHeld(this.#parts.io, file, fragments, offsetBytes, { cipher, container: this.#number });
   }
 
   /** For requests that move no bytes. */

@@ -5,8 +5,10 @@
  * The other files that pass an Io hold nothing of users: identity, term, probe and ballast.
  */
 import { CfsError } from "@cfs/core";
+import type { HeldFragment } from "@cfs/native";
 
 import type { BufferPool } from "../device/buffer-pool.ts";
+import { writeHeld } from "../device/io.ts";
 import type { Io, IoFile, IoKind, OpenOptions } from "../device/io.ts";
 import { containerName } from "../segment/container-files.ts";
 import type { EncryptedDrive } from "./encrypted-drive.ts";
@@ -51,6 +53,10 @@ export class EncryptedIo implements Io {
 
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void> {
     return file instanceof EncryptedFile ? file.write(views, offsetBytes) : this.#io.write(file, views, offsetBytes);
+  }
+
+  writeHeld(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number): Promise<void> {
+    return file instanceof EncryptedFile ? file.writeHeld(fragments, offsetBytes) : writeHeld(this.#io, file, fragments, offsetBytes);
   }
 
   syncData(file: IoFile): Promise<void> {

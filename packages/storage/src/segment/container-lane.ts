@@ -1,5 +1,6 @@
 /** Where the next fragments of a drive go (containers.ts). */
 import type { FragmentPlace } from "@cfs/namespace";
+import type { HeldFragment } from "@cfs/native";
 import type { IoFile } from "../device/io.ts";
 
 /** A place on one drive. */
@@ -12,9 +13,13 @@ export interface Current {
   usedBytes: number;
 }
 
-/** Fragments that lie side by side. They share one write and one sync. */
+/** A fragment in memory of the pool, or in that of a drive thread. */
+export type StorableFragment = Uint8Array | HeldFragment;
+
+/** Fragments that lie side by side. They share one write and one sync, so one list is empty. */
 export interface Run {
   readonly fragments: Uint8Array[];
+  readonly held: HeldFragment[];
   sizeBytes: number;
   readonly stored: Promise<ContainerPlace>;
 }

@@ -20,13 +20,14 @@
  */
 import { dirname } from "node:path";
 import { assert, CfsError, currentSpan, Serial, spanning } from "@cfs/core";
+import { HeldFragment } from "@cfs/native";
 import type { DiskQueue } from "../device/disk-queue.ts";
-import { openPlain } from "../device/io.ts";
+import { openPlain, writeHeld } from "../device/io.ts";
 import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { ContainerFiles, nullIfMissing } from "./container-files.ts";
 import { newLane, unusedOf } from "./container-lane.ts";
-import type { ContainerPlace, Current, Lane, Run } from "./container-lane.ts";
+import type { ContainerPlace, Current, Lane, Run, StorableFragment } from "./container-lane.ts";
 import { ContainerNumbers } from "./container-numbers.ts";
 import type { Unswept } from "./fragment-drive.ts";
 import { GroupSync } from "./group-sync.ts";
@@ -245,16 +246,19 @@ export class Containers {
   }
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
-  store(fragment: Uint8Array, term: WriterTerm, isBackground = false): Promise<ContainerPlace> {
+  store(fragment: StorableFragment, term: WriterTerm, isBackground = false): Promise<ContainerPlace> {
+    const isHeld = fragment instanceof HeldFragment;
+    assert(!isHeld || !isBackground, "only users push fragments");
     const span = currentSpan()?.child("drive write", { drive: dirname(this.#directory), bytes: fragment.length });
     const storing = this.#change(term, () => {
       const lane = isBackground ? this.#old : this.#new;
       const { gathering } = lane;
       lane.unplacedBytes += fragment.length;
       const fits = gathering !== null && gathering.sizeBytes + fragment.length <= runBytesMax && lane.unplacedBytes <= unusedOf(lane);
-      const run = fits ? gathering : this.#beginRun(lane);
+      const run = fits && isHeld === gathering.held.length > 0 ? gathering : this.#beginRun(lane);
       const atBytes = run.sizeBytes;
-      run.fragments.push(fragment);
+      if (isHeld) run.held.push(fragment);
+      else run.fragments.push(fragment);
       run.sizeBytes += fragment.length;
       return run.stored.then(({ container, offsetBytes }) => ({ container, offsetBytes: offsetBytes + atBytes }));
     });
@@ -284,11 +288,17 @@ export class Containers {
     const written = lane.lastWrite.then(async () => {
       if (lane.gathering === run) lane.gathering = null;
       const place = await this.#allocateOrMakeSpace(run.sizeBytes, lane).finally(() => (lane.unplacedBytes -= run.sizeBytes));
-      if (queue === null) await this.write(place, ...run.fragments);
+      if (run.held.length > 0) await this.#write(place, (file) => writeHeld(this.#io, file, run.held, place.offsetBytes));
+      else if (queue === null) await this.write(place, ...run.fragments);
       else await this.#files.use(place.container, (file) => this.#storeQueued(queue, file, place, run, dueMs));
       return place;
     });
-    const run: Run = { fragments: [], sizeBytes: 0, stored: queue ? written : written.then((place) => this.sync().then(() => place)) };
+    const run: Run = {
+      fragments: [],
+      held: [],
+      sizeBytes: 0,
+      stored: queue ? written : written.then((place) => this.sync().then(() => place)),
+    };
     lane.lastWrite = written.catch(() => undefined);
     return (lane.gathering = run);
   }
@@ -392,8 +402,12 @@ export class Containers {
     if (full.usedBytes < full.sizeBytes) await this.#io.truncate(full.file, full.usedBytes);
   }
 
-  async write(place: ContainerPlace, ...views: Uint8Array[]): Promise<void> {
-    await this.#files.use(place.container, (file) => this.#io.write(file, views, place.offsetBytes));
+  write(place: ContainerPlace, ...views: Uint8Array[]): Promise<void> {
+    return this.#write(place, (file) => this.#io.write(file, views, place.offsetBytes));
+  }
+
+  async #write(place: ContainerPlace, write: (file: IoFile) => Promise<void>): Promise<void> {
+    await this.#files.use(place.container, write);
     this.#writes.unsynced.add(place.container);
   }
 
@@ -414,6 +428,11 @@ export class Containers {
         `${this.#files.pathOf(place.container)} ends at ${place.offsetBytes + offsetBytes + count}, inside a fragment`,
       );
     }
+  }
+
+  /** Opens a container. Its file can be closed at any time after `use`. */
+  withFile(container: number, use: (file: IoFile) => void): Promise<void> {
+    return this.#files.use(container, async (file) => use(file));
   }
 
   /** The file of a container that is open now. It can be closed at any time. */

@@ -1,5 +1,6 @@
 /** A drive of this node as the store of segments sees it, for the serving node of one term. */
 import type { FragmentPlace } from "@cfs/namespace";
+import type { StorableFragment } from "./container-lane.ts";
 import type { Containers } from "./containers.ts";
 import type { FragmentDrive, Unswept } from "./fragment-drive.ts";
 import { termByShard } from "./shard-fences.ts";
@@ -40,7 +41,7 @@ export class LocalDrive implements FragmentDrive {
     return this.containers.unusedBytes;
   }
 
-  async store(fragment: Uint8Array, isBackground = false, by?: ShardTerm): Promise<FragmentPlace> {
+  async store(fragment: StorableFragment, isBackground = false, by?: ShardTerm): Promise<FragmentPlace> {
     const { container, offsetBytes } = await this.containers.store(fragment, by ?? this.#term, isBackground);
     return { drive: this.index, container, offsetBytes };
   }

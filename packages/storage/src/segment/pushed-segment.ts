@@ -5,7 +5,8 @@
  * Invariant: after both, any k fragments give the same bytes, and the chunk table describes them.
  */
 import { CfsError } from "@cfs/core";
-import { blake3, chunkCodec, crc32c, fragmentSignature } from "@cfs/native";
+import { blake3, chunkCodec, crc32c, fragmentSignature, HeldFragment } from "@cfs/native";
+import type { StorableFragment } from "./container-lane.ts";
 import { blockBytes, fragmentBytesOf } from "./fragment-format.ts";
 import { nativeCodec } from "./native-codec.ts";
 import { decodeSegmentTable } from "./table-format.ts";
@@ -42,20 +43,28 @@ const chunkBytesMax = 256 << 10;
 const chunkEntryBytes = 64;
 
 /** `fragment`: header page and payload. Throws CORRUPT, or NOT_SUPPORTED for another format. */
-export function digestOf(fragment: Uint8Array, expected: ExpectedSegment & { readonly index: number }, clusterId: string): FragmentDigest {
+export function digestOf(
+  fragment: StorableFragment,
+  expected: ExpectedSegment & { readonly index: number },
+  clusterId: string,
+): FragmentDigest {
   const { segment, k, m, index, rawBytes, seed } = expected;
-  const header = nativeCodec.decodeHeader(fragment.subarray(0, blockBytes));
+  const isHeld = fragment instanceof HeldFragment;
+  const header = nativeCodec.decodeHeader(isHeld ? fragment.proof.page : fragment.subarray(0, blockBytes), !isHeld);
   const { fragmentBytes, segmentBytes, tableBytes, tableHash } = header;
-  const payload = fragment.subarray(blockBytes);
   const isNamed = header.clusterId === clusterId && header.segment === segment && header.generation === 1 && header.index === index;
   if (!isNamed || header.k !== k || header.m !== m) throw wrong(expected, `fragment ${index} has the header of another one`);
-  if (isTooLarge(header, rawBytes) || payload.length !== fragmentBytes || fragmentBytes !== fragmentBytesOf(segmentBytes, k))
+  if (isTooLarge(header, rawBytes) || fragment.length !== blockBytes + fragmentBytes || fragmentBytes !== fragmentBytesOf(segmentBytes, k))
     throw wrong(expected, `fragment ${index} has a wrong size`);
+  const sizes = { fragmentBytes, segmentBytes, tableBytes, tableHash };
+  // Its thread has done the rest (pushes.rs).
+  if (isHeld) return { ...sizes, tablePart: fragment.proof.tablePart, signature: fragment.proof.signature };
+  const payload = fragment.subarray(blockBytes);
   if (!nativeCodec.verifyBlocks(payload, header.checksums, 0, fragmentBytes / blockBytes))
     throw wrong(expected, `fragment ${index} has a wrong checksum`);
   const endBytes = segmentBytes - index * fragmentBytes;
   const tablePart = Buffer.from(payload.subarray(Math.max(0, endBytes - tableBytes), Math.max(0, endBytes)));
-  return { fragmentBytes, segmentBytes, tableBytes, tableHash, tablePart, signature: fragmentSignature(payload, seed) };
+  return { ...sizes, tablePart, signature: fragmentSignature(payload, seed) };
 }
 
 function isTooLarge({ segmentBytes, tableBytes }: Pick<FragmentDigest, "segmentBytes" | "tableBytes">, rawBytes: number): boolean {

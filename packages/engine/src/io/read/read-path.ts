@@ -36,8 +36,8 @@ const attemptsMax = 5;
 /** A range is scattered if it has so many pieces, and they are smaller than this on average. */
 const scatteredPiecesMin = 4;
 const scatteredPieceBytes = 32 << 10;
-/** Reads under way hold so much of the pool while a rebuild or another node needs more. */
-const busyBytesMax = 16 << 20;
+/** Reads under way hold this, or a quarter of a larger pool. Rebuilds and other nodes need more. */
+const busyBytesMin = 16 << 20;
 /** Takes the longest chunk. One for the process: unpacking is synchronous. */
 const scratch = Buffer.allocUnsafeSlow(256 << 10);
 const baseScratch = Buffer.allocUnsafeSlow(scratch.length);
@@ -64,7 +64,7 @@ export class ReadPath {
   constructor(parts: ReadPathParts, isBackground = false) {
     const read: SegmentStore["read"] = (segment, offsetBytes, lengthBytes) => parts.store.read(segment, offsetBytes, lengthBytes, true);
     this.#parts = parts;
-    this.#budget = new ByteBudget(isBackground ? busyBytesMax / 4 : busyBytesMax);
+    this.#budget = new ByteBudget(isBackground ? busyBytesMin / 4 : Math.max(busyBytesMin, parts.pool.statistics.sizeBytes / 4));
     this.#background = isBackground ? this : new ReadPath({ ...parts, store: { read } }, true);
     this.#scattered = new ScatteredReads({
       store: parts.store,

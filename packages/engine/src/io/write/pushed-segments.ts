@@ -5,13 +5,13 @@
  * Invariant: the record of the segment has only what this node has chosen or other nodes have
  * reported. All k+m fragments are stored, or none stays. `SegmentWriter` deals with every trouble.
  */
-import { CfsError } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
 import { pushWaitMs, RemoteDrive } from "@cfs/drives";
 import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
 import { allottedBytesMax } from "@cfs/session";
 import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
-import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, whenStragglersAreLate } from "@cfs/storage";
+import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, LocalDrive, whenStragglersAreLate } from "@cfs/storage";
 import type { ExpectedSegment, FragmentDigest, FragmentDrive, Target } from "@cfs/storage";
 import type { Goals } from "../placement/goals.ts";
 import { describeSegment } from "./segment-writer.ts";
@@ -120,7 +120,9 @@ export class PushedSegments implements MountSegments {
     const { store, inbox } = this.#parts;
     store.onSpent?.(drive.index, Math.ceil(order.rawBytes / order.k) + 2 * fragmentBlockBytes);
     const by = store.termOf(order.segment);
-    return await (drive instanceof RemoteDrive ? drive.storePushed(order, by) : inbox.store(order, (one) => drive.store(one, false, by)));
+    if (drive instanceof RemoteDrive) return await drive.storePushed(order, by);
+    assert(drive instanceof LocalDrive, "a drive is on this node or on another one");
+    return await inbox.store(order, (one) => drive.store(one, false, by));
   }
 
   /** The mount may be the cause of a delay, so no drive counts as slow for it. */

@@ -1,0 +1,55 @@
+/**
+ * A pushed fragment in the memory of the drive threads. The event loop never sees its payload.
+ *
+ * Invariant: it is written once at most, because a write encrypts it in place and takes its memory.
+ */
+import { assert } from "@cfs/core";
+import type { SectorCipher } from "./sector-cipher.ts";
+
+/** What a thread has found in a fragment whose payload fits its header. */
+export interface FragmentProof {
+  readonly page: Uint8Array;
+  readonly signature: Uint8Array;
+  /** The bytes of the chunk table that lie in this fragment. */
+  readonly tablePart: Uint8Array;
+}
+
+/** The key of an encrypted container, and its number for the tweak. */
+export interface ContainerCipher {
+  readonly cipher: SectorCipher;
+  readonly container: number;
+}
+
+export interface FragmentHolder {
+  /** Resolves with an errno, or 0. The descriptor must stay open until then. */
+  write(orders: readonly number[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number>;
+}
+
+const pageBytes = 4096;
+const signatureBytes = 1024;
+const payloadLengthOffset = 40;
+
+export class HeldFragment {
+  readonly #holder: FragmentHolder;
+  readonly #order: number;
+  readonly proof: FragmentProof;
+  /** With the header page. */
+  readonly length: number;
+
+  /** `proof`: as pushes.rs makes it. */
+  constructor(holder: FragmentHolder, order: number, proof: Buffer) {
+    this.#holder = holder;
+    this.#order = order;
+    const [signature, tablePart] = [proof.subarray(pageBytes, pageBytes + signatureBytes), proof.subarray(pageBytes + signatureBytes)];
+    this.proof = { page: proof.subarray(0, pageBytes), signature, tablePart };
+    this.length = pageBytes + proof.readUInt32LE(payloadLengthOffset);
+  }
+
+  /** One after the other, by a thread. See `FragmentHolder`. */
+  static write(fragments: readonly HeldFragment[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number> {
+    const [first] = fragments;
+    assert(first !== undefined && fragments.every((one) => one.#holder === first.#holder), "a write has fragments of one node");
+    const orders = fragments.map((one) => one.#order);
+    return first.#holder.write(orders, fd, offsetBytes, encryption);
+  }
+}
