@@ -18,8 +18,6 @@ export interface DriveThreadsOptions {
   readonly pushBytes: number;
   /** What the windows of reads may grow by. */
   readonly readBytes: number;
-  /** So long waits a fragment for its order. */
-  readonly pushWaitMs: number;
   /** For tests: the ways that this machine would not take. */
   readonly sockets?: "epoll" | "zeroCopy" | undefined;
 }
@@ -31,7 +29,8 @@ interface News {
   readonly checked: readonly number[];
   readonly proofs: readonly Buffer[];
   readonly stored: readonly number[];
-  readonly failure?: string;
+  readonly unordered: number;
+  readonly failure: string;
 }
 
 interface Binding {
@@ -42,6 +41,7 @@ interface Binding {
   opened(driveId: Uint8Array, container: number): void;
   order(name: Uint8Array, order: number, seed: Uint8Array): void;
   release(name: Uint8Array, order: number): void;
+  expire(look: number): void;
   copy(order: number): Buffer;
   store(
     write: number,
@@ -51,7 +51,7 @@ interface Binding {
     cipher: SectorBinding | undefined,
     container: number,
   ): boolean;
-  takeNews(): News;
+  takeNews(): Partial<News>;
   takeReads(): Float64Array;
   takeCounts(driveId: Uint8Array): [number, number];
   close(): void;
@@ -64,8 +64,10 @@ interface DriveAddon {
 export interface DriveThreadsHandlers {
   /** `takeReads` may have something. It comes at least once after each first read. */
   onReads(): void;
-  /** Reads wait for a container that is not lent, until `done` is called. */
-  onWanted(driveId: string, container: number, done: () => void): void;
+  /** Reads wait for a container that is not lent, until `goOn` is called. */
+  onWanted(driveId: string, container: number, goOn: () => void): void;
+  /** Fragments wait for their orders. `expire` forgets those of them that have none by then. */
+  onUnordered(expire: () => void): void;
   /** A thread has ended, and its sessions stand still. */
   onFailed(reason: string): void;
 }
@@ -153,7 +155,7 @@ export class DriveThreads implements WireDriver, FragmentHolder {
   }
 
   #takeNews(): void {
-    const { links, loans, wanted, checked, proofs, stored, failure } = this.#binding.takeNews();
+    const { links = [], loans = [], wanted = [], checked = [], proofs = [], stored = [], unordered, failure } = this.#binding.takeNews();
     for (const loan of loans) {
       this.#loans.get(loan)?.();
       this.#loans.delete(loan);
@@ -165,6 +167,7 @@ export class DriveThreads implements WireDriver, FragmentHolder {
     checked.forEach((order, at) => this.#came(order, proofs[at] as Buffer));
     for (const { driveId, container } of wanted)
       this.#handlers.onWanted(driveId.toString("latin1"), container, () => this.#binding.opened(driveId, container));
+    if (unordered !== undefined) this.#handlers.onUnordered(() => this.#binding.expire(unordered));
     for (const link of links) this.#links.get(link)?.();
     this.#handlers.onReads();
     if (failure !== undefined) this.#handlers.onFailed(failure);

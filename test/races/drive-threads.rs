@@ -1,17 +1,20 @@
-//! Mounts read from drive threads, while the event loop lends and recalls containers, answers the
-//! other requests, pings, and closes. It needs io_uring. run.sh runs it under ThreadSanitizer.
+//! Mounts read from drive threads and push to them. Meanwhile the event loop lends and recalls
+//! containers, gives and withdraws orders, answers the other requests, pings, and closes. It needs
+//! io_uring. run.sh runs it under ThreadSanitizer.
 //!
 //! Each container holds only its own number. The kernel reuses descriptors at once, so a read after
 //! the end of a loan gives the bytes of another container.
 
-use cfs_drive::{Link, Service};
+use cfs_drive::{Link, News, Options, Place, Service, Sockets};
+use cfs_store::{FragmentHeader, seal_fragment};
 use cfs_wire::{Event, Session, Settings, Socket, message_start, push_varint};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::IoSlice;
 use std::net::{TcpListener, TcpStream};
 use std::os::fd::AsRawFd;
-use std::sync::Arc;
+use std::os::unix::fs::FileExt;
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -24,6 +27,8 @@ const CONTAINERS: u8 = 4;
 const READ_BYTES: usize = 16 << 10;
 /// Each mount goes on until it has so many replies of threads, and as many of the event loop.
 const REPLIES_MIN: usize = 200;
+const FRAGMENT_BYTES: usize = 3 * 4096;
+const PUSHES: u32 = 100;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// One end of a stream: what has come and is no whole message yet, and what waits to leave.
@@ -76,8 +81,65 @@ fn request_for(container: u8) -> Vec<u8> {
     head
 }
 
-/// It leaves with reads in flight.
-fn run_mount(stream: TcpStream) {
+/// Its order has the same number.
+fn name_of(number: u32) -> Vec<u8> {
+    [&[3], &number.to_le_bytes()[..]].concat()
+}
+
+fn fragment_of(number: u32) -> Vec<u8> {
+    let mut fragment = vec![number as u8; FRAGMENT_BYTES];
+    let (page, payload) = fragment.split_at_mut(4096);
+    let header = FragmentHeader {
+        cluster_id: [1; 16],
+        segment_id: u64::from(number) + 1,
+        generation: 1,
+        index: 0,
+        data_count: 1,
+        parity_count: 1,
+        fragment_bytes: payload.len() as u32,
+        segment_bytes: 100,
+        table_bytes: 10,
+        table_hash: [0; 32],
+    };
+    seal_fragment(&header, payload, page).unwrap();
+    fragment
+}
+
+/// The part of the event loop in pushes. Each fragment has the place of its number in one file.
+struct Orders {
+    file: File,
+    announced: mpsc::Receiver<u32>,
+    stored_count: u32,
+}
+
+impl Orders {
+    /// Every fourth order is withdrawn at once, perhaps during its check, and given again.
+    fn take_turn(&mut self, service: &Service, news: &News) {
+        for number in self.announced.try_iter() {
+            service.pushes().order(&name_of(number), number, b"seed");
+            if number.is_multiple_of(4) {
+                service.pushes().release(&name_of(number), number);
+                service.pushes().order(&name_of(number), number, b"seed");
+            }
+        }
+        for (number, proof) in &news.checked {
+            assert_eq!(proof[..4096], fragment_of(*number)[..4096]);
+            let place = Place { fd: self.file.as_raw_fd(), offset: u64::from(*number) * FRAGMENT_BYTES as u64, encrypt: None };
+            assert!(number.is_multiple_of(4) || service.store(*number, &[*number], place));
+            // As for a drive that is given up, the write is still under way.
+            service.pushes().release(&name_of(*number), *number);
+        }
+        for &(number, errno) in &news.stored {
+            let mut bytes = vec![0; FRAGMENT_BYTES];
+            self.file.read_exact_at(&mut bytes, u64::from(number) * FRAGMENT_BYTES as u64).unwrap();
+            assert!(errno == 0 && bytes == fragment_of(number), "a place has its fragment");
+            self.stored_count += 1;
+        }
+    }
+}
+
+/// It leaves with reads in flight, and with all its pushes received.
+fn run_mount(stream: TcpStream, mut pushes: std::ops::Range<u32>, announce: mpsc::Sender<u32>) {
     let mut session = open_session(stream, false);
     session.request(":method\nPOST\n:scheme\nhttp\n:authority\nnode\n:path\n/blocks");
     session.set_reading(STREAM, true);
@@ -87,6 +149,10 @@ fn run_mount(stream: TcpStream) {
         while asked_count < thread_count + loop_count + 16 {
             bytes.send(&request_for(1 + (asked_count % usize::from(CONTAINERS)) as u8));
             asked_count += 1;
+            if let Some(number) = pushes.next() {
+                bytes.unsent.extend([message_start(5, FRAGMENT_BYTES), name_of(number), fragment_of(number)].concat());
+                announce.send(number).unwrap();
+            }
         }
         bytes.write(|pieces| session.write(STREAM, pieces));
         session.ready(true, true);
@@ -133,12 +199,25 @@ fn take_turn(link: &Link, bytes: &mut Bytes, scratch: &mut [u8]) {
 }
 
 #[test]
-fn reads_get_their_own_bytes_and_all_loans_end() {
+fn reads_and_writes_get_their_own_bytes_and_all_loans_end() {
+    [Sockets::Best, Sockets::Epoll].into_iter().for_each(run);
+}
+
+fn run(sockets: Sockets) {
     let path_of = |container: u8| format!("{}/container-{container}", env!("CARGO_TARGET_TMPDIR"));
     (1..=CONTAINERS).for_each(|container| fs::write(path_of(container), [container; READ_BYTES]).unwrap());
     let (listener, mut scratch) = (TcpListener::bind("127.0.0.1:0").unwrap(), vec![0; 1 << 20]);
-    let (address, mut service) = (listener.local_addr().unwrap(), Service::new(2).unwrap());
-    let mounts: Vec<_> = (0..4).map(|_| thread::spawn(move || run_mount(TcpStream::connect(address).unwrap()))).collect();
+    // The budget is small, so that links wait for it.
+    let options = Options { threads_max: 2, push_bytes: 128 << 10, read_bytes: 1 << 20, sockets };
+    let (address, mut service) = (listener.local_addr().unwrap(), Service::new(options).unwrap());
+    let (announce, announced) = mpsc::channel();
+    let file = File::options().create(true).truncate(true).read(true).write(true).open(path_of(0)).unwrap();
+    let mut orders = Orders { file, announced, stored_count: 0 };
+    let start_mount = |at: u32| {
+        let announce = announce.clone();
+        thread::spawn(move || run_mount(TcpStream::connect(address).unwrap(), at * PUSHES..(at + 1) * PUSHES, announce))
+    };
+    let mounts: Vec<_> = (0..4).map(start_mount).collect();
     let mut links: Vec<_> = mounts.iter().map(|_| (accept(&listener, &mut service, &mut scratch), Bytes::default())).collect();
     let (mut files, began) = (BTreeMap::new(), Instant::now());
     let container_of = |loan: u32| 1 + (loan % u32::from(CONTAINERS)) as u8;
@@ -150,10 +229,12 @@ fn reads_get_their_own_bytes_and_all_loans_end() {
         assert_eq!(news.failure, None);
         news.loans.iter().for_each(|loan| drop(files.remove(loan).expect("a loan ends once")));
         service.take_reads();
+        news.wanted.iter().for_each(|(drive_id, container)| service.opened(drive_id, *container));
+        orders.take_turn(&service, &news);
         if !mounts.iter().all(|mount| mount.is_finished()) {
             let file = files.entry(loan).or_insert(File::open(path_of(container_of(loan))).unwrap());
             service.lend(b"d", container_of(loan).into(), file.as_raw_fd(), loan, None);
-        } else if files.is_empty() {
+        } else if files.is_empty() && orders.stored_count == 3 * PUSHES {
             break;
         }
         for (link, bytes) in &mut links {

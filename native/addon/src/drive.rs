@@ -14,7 +14,6 @@ use std::cell::RefCell;
 use std::ffi::c_int;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 struct WatchedService {
     watch: Watch,
@@ -45,7 +44,6 @@ pub struct DriveOptions {
     pub threads_max: u32,
     pub push_bytes: u32,
     pub read_bytes: u32,
-    pub push_wait_ms: u32,
     pub sockets: Option<String>,
 }
 
@@ -55,17 +53,18 @@ pub struct WantedContainer {
     pub container: i64,
 }
 
+/// Empty lists are left out, because most news have only one, and each costs the event loop.
 #[napi(object)]
-#[derive(Default)]
 pub struct DriveNews {
-    pub links: Vec<u32>,
-    pub loans: Vec<u32>,
-    pub wanted: Vec<WantedContainer>,
+    pub links: Option<Vec<u32>>,
+    pub loans: Option<Vec<u32>>,
+    pub wanted: Option<Vec<WantedContainer>>,
     /// The numbers of orders, and their proofs.
-    pub checked: Vec<u32>,
-    pub proofs: Vec<Buffer>,
+    pub checked: Option<Vec<u32>>,
+    pub proofs: Option<Vec<Buffer>>,
     /// The number and the errno of each write, in turns.
-    pub stored: Vec<u32>,
+    pub stored: Option<Vec<u32>>,
+    pub unordered: Option<i64>,
     pub failure: Option<String>,
 }
 
@@ -82,7 +81,6 @@ impl DriveBinding {
             threads_max: options.threads_max as usize,
             push_bytes: options.push_bytes as usize,
             read_bytes: options.read_bytes as usize,
-            push_patience: Duration::from_millis(options.push_wait_ms.into()),
             sockets: match options.sockets.as_deref() {
                 Some("epoll") => Sockets::Epoll,
                 Some("zeroCopy") => Sockets::ZeroCopy,
@@ -137,6 +135,11 @@ impl DriveBinding {
         self.with(|service| service.pushes().release(name, order));
     }
 
+    #[napi]
+    pub fn expire(&self, look: i64) {
+        self.with(|service| service.pushes().expire(look as u64));
+    }
+
     /// Empty if the fragment is gone.
     #[napi]
     pub fn copy(&self, order: u32) -> Buffer {
@@ -157,7 +160,16 @@ impl DriveBinding {
         let (checked, proofs) = news.checked.into_iter().map(|(order, proof)| (order, Buffer::from(proof))).unzip();
         let wanted = news.wanted.into_iter().map(|(id, container)| WantedContainer { drive_id: id.into(), container: container as i64 });
         let stored = news.stored.into_iter().flat_map(|(number, errno)| [number, errno as u32]).collect();
-        DriveNews { links: news.links, loans: news.loans, wanted: wanted.collect(), checked, proofs, stored, failure: news.failure }
+        DriveNews {
+            links: some(news.links),
+            loans: some(news.loans),
+            wanted: some(wanted.collect()),
+            checked: some(checked),
+            proofs: some(proofs),
+            stored: some(stored),
+            unordered: news.unordered.map(|look| look as i64),
+            failure: news.failure,
+        }
     }
 
     /// Bytes and milliseconds of each read, in turns.
@@ -179,4 +191,8 @@ impl DriveBinding {
     fn with<T: Default>(&self, work: impl FnOnce(&Service) -> T) -> T {
         self.watched.service.borrow().as_ref().map(work).unwrap_or_default()
     }
+}
+
+fn some<T>(list: Vec<T>) -> Option<Vec<T>> {
+    (!list.is_empty()).then_some(list)
 }

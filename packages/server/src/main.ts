@@ -167,13 +167,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = {
-    ...machine,
-    ...memory,
-    time,
-    loopWatch,
-    ...openDirectReads(stack, { ...machine, ...memory }, { ...options, connectionsMax }),
-  };
+  const parts = { ...machine, ...memory, time, loopWatch, ...openDirectReads(stack, machine, { ...options, ...memory, connectionsMax }) };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -225,13 +219,13 @@ async function openIo(
 
 function openDirectReads(
   stack: AsyncDisposableStack,
-  { io, clock, logger, trust, budget }: Pick<NodeParts, "io" | "clock" | "logger" | "trust" | "budget">,
-  options: Pick<ServerOptions, "driveThreads"> & { readonly connectionsMax: number },
+  { io, clock, logger, trust }: Pick<NodeParts, "io" | "clock" | "logger" | "trust">,
+  options: Pick<ServerOptions, "driveThreads"> & Pick<NodeParts, "budget"> & { readonly connectionsMax: number },
 ): Pick<NodeParts, "tickets" | "blockThreads"> {
   const tickets = new Tickets({ clock, secret: () => trust()?.gossipKeys[0] ?? null });
   // A thread takes up to four descriptors from those that are kept for local connections.
   const threadCount = Math.min(options.driveThreads ?? usableCoreCount(), Math.floor(options.connectionsMax / 16));
-  const { transferBytes } = budget;
+  const { transferBytes } = options.budget;
   const blockThreads = new BlockThreads({ io, tickets, clock, logger }, { threadCount, transferBytes });
   stack.defer(() => blockThreads.close());
   setWindowBudget(transferBytes / 2);

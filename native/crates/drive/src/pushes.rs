@@ -1,7 +1,8 @@
 //! Pushed fragments, from their first byte until the event loop releases them.
 //!
-//! A fragment waits for the order with its name, and an order for its fragment. Then the thread that
-//! has received it checks and signs it, and the event loop judges the result (fragment-inbox.ts).
+//! A fragment waits for the order with its name, and an order for its fragment. Then the thread
+//! that has received it checks and signs it, and the event loop judges the result
+//! (fragment-inbox.ts).
 //! Invariants: only a fragment that has passed can be written, and only once. Whole fragments stay
 //! within the budget, but for one of each link: a link waits before it begins the next one.
 
@@ -13,7 +14,6 @@ use cfs_store::{BLOCK_BYTES, BLOCKS_MAX, CRCS_OFFSET, FragmentHeader, HEADER_BYT
 use cfs_wire::{Catcher, Verdict};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 /// As in blocks-format.ts.
 const NAME_BYTES_MAX: usize = 64;
@@ -56,7 +56,8 @@ struct Fragment {
     _share: Share,
     /// Of the thread that has received it.
     home: Arc<Mailbox>,
-    came: Instant,
+    /// The number of the look at unordered fragments that follows its arrival.
+    look: u64,
     has_passed: bool,
 }
 
@@ -74,6 +75,7 @@ struct State {
     orders: BTreeMap<Name, Order>,
     /// By the number of the order.
     checked: BTreeMap<u32, Fragment>,
+    look: u64,
 }
 
 pub struct Pushes {
@@ -81,13 +83,11 @@ pub struct Pushes {
     state: Mutex<State>,
     held: Arc<Mutex<Held>>,
     budget_bytes: usize,
-    /// So long waits a fragment for its order.
-    patience: Duration,
 }
 
 impl Pushes {
-    pub fn new(budget_bytes: usize, patience: Duration) -> Self {
-        Self { state: Mutex::default(), held: Arc::default(), budget_bytes, patience }
+    pub fn new(budget_bytes: usize) -> Self {
+        Self { state: Mutex::default(), held: Arc::default(), budget_bytes }
     }
 
     /// The news will name the number, unless the fragment never comes. `release` must follow.
@@ -138,8 +138,20 @@ impl Pushes {
         reports.tell(|news| news.checked.append(&mut checked));
     }
 
-    pub(crate) fn expire(&self, now: Instant) {
-        lock(&self.state).unordered.retain(|_, fragment| now.saturating_duration_since(fragment.came) < self.patience);
+    /// Tells the event loop of fragments that have waited since the last look but one. Its clock
+    /// decides when they expire, because that allows for pauses and for a busy machine.
+    pub(crate) fn look(&self, reports: &Reports) {
+        let mut state = lock(&self.state);
+        let old = state.unordered.values().map(|fragment| fragment.look).find(|look| look + 1 == state.look);
+        state.look += 1;
+        if let Some(look) = old {
+            reports.tell(|news| news.unordered = Some(look));
+        }
+    }
+
+    /// Forgets the fragments of this look and of earlier ones that still have no order.
+    pub fn expire(&self, look: u64) {
+        lock(&self.state).unordered.retain(|_, fragment| fragment.look > look);
     }
 
     /// Nothing of it keeps a mailbox or a buffer afterwards.
@@ -163,7 +175,7 @@ impl Pushes {
         let (mut state, cost_bytes) = (lock(&self.state), buffer.length.max(COST_BYTES_MIN));
         lock(&self.held).bytes += cost_bytes;
         let _share = Share(cost_bytes, Arc::clone(&self.held));
-        let fragment = Fragment { buffer: Some(buffer), _share, home: Arc::clone(home), came: Instant::now(), has_passed: false };
+        let fragment = Fragment { buffer: Some(buffer), _share, home: Arc::clone(home), look: state.look, has_passed: false };
         match state.orders.remove(&name) {
             Some(order) => begin_check(fragment, order),
             None => _ = state.unordered.entry(name).or_insert(fragment),

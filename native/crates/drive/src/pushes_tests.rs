@@ -3,8 +3,13 @@
 use super::*;
 use cfs_store::{SIGNATURE_BYTES, seal_fragment};
 
-const PATIENCE: Duration = Duration::from_secs(3);
 const FRAGMENT_BYTES: usize = HEADER_BYTES + 3 * BLOCK_BYTES;
+
+/// A mailbox can hold a session, so the linker wants this part of the node binary.
+#[unsafe(no_mangle)]
+extern "C" fn nghttp2_session_del(_: *mut std::ffi::c_void) {
+    unreachable!("these tests open no session");
+}
 
 fn below(state: &mut u64, end: usize) -> usize {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -70,7 +75,7 @@ fn no_header_with_a_right_checksum_causes_a_panic() {
 
 /// Its budget holds four fragments.
 fn intake() -> Intake {
-    let (pushes, home) = (Arc::new(Pushes::new(4 * FRAGMENT_BYTES, PATIENCE)), Arc::new(Mailbox::new().unwrap()));
+    let (pushes, home) = (Arc::new(Pushes::new(4 * FRAGMENT_BYTES)), Arc::new(Mailbox::new().unwrap()));
     Intake { pushes, buffers: Buffers::new(0), link: 7, home, coming: None }
 }
 
@@ -120,7 +125,13 @@ fn a_link_waits_for_the_budget_and_is_woken() {
     assert_eq!(run_checks(&intake).len(), 1);
     (4..=5).for_each(|index| intake.pushes.release(&[0, index], index.into()));
     drop(hanging);
-    intake.pushes.expire(Instant::now() + PATIENCE);
+    let reports = Reports::new().unwrap();
+    let looks = [(); 3].map(|()| {
+        intake.pushes.look(&reports);
+        reports.take_news().unordered
+    });
+    assert_eq!(looks, [None, Some(0), None]);
+    intake.pushes.expire(0);
     assert!(intake.buffers.is_empty() && lock(&intake.pushes.held).bytes == 0);
 }
 

@@ -20,6 +20,8 @@ pub struct News {
     pub wanted: Vec<ContainerName>,
     /// Orders whose fragments have come, with their proofs. That of a wrong fragment is empty.
     pub checked: Vec<(u32, Vec<u8>)>,
+    /// Fragments wait for their orders. `Pushes::expire` takes this number.
+    pub unordered: Option<u64>,
     /// Writes that have ended, with their errno or 0.
     pub stored: Vec<(u32, i32)>,
     /// Why a thread has ended.

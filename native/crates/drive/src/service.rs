@@ -15,7 +15,6 @@ use std::os::fd::RawFd;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard, Weak, mpsc};
-use std::time::Duration;
 
 /// Tests choose the ways that this machine would not take.
 #[derive(Clone, Copy, PartialEq)]
@@ -33,8 +32,6 @@ pub struct Options {
     pub push_bytes: usize,
     /// What the windows of reads may grow by.
     pub read_bytes: usize,
-    /// So long waits a fragment for its order.
-    pub push_patience: Duration,
     pub sockets: Sockets,
 }
 
@@ -61,11 +58,11 @@ pub struct Service {
 }
 
 impl Service {
-    pub fn new(Options { threads_max, push_bytes, read_bytes, push_patience, sockets }: Options) -> io::Result<Self> {
+    pub fn new(Options { threads_max, push_bytes, read_bytes, sockets }: Options) -> io::Result<Self> {
         let common = Arc::new(Common {
             tables: RwLock::default(),
             reports: Arc::new(Reports::new()?),
-            pushes: Arc::new(Pushes::new(push_bytes, push_patience)),
+            pushes: Arc::new(Pushes::new(push_bytes)),
             buffers: Buffers::new(push_bytes + read_bytes),
             free_window_bytes: Arc::new(read_bytes.into()),
             sockets,

@@ -164,7 +164,7 @@ impl Worker {
         let now = Instant::now();
         if now.duration_since(self.tidied) >= TIDY_TIME {
             self.tidied = now;
-            self.common.pushes.expire(now);
+            self.common.pushes.look(&self.common.reports);
             self.common.buffers.trim(now);
             self.sends.spare.pop();
         }

@@ -1,8 +1,8 @@
 //! All that one thread waits for: transfers of files, sockets that are ready, and zero-copy sends.
 //!
-//! One call of the kernel submits and waits. Before Linux 6.15 a thread that sleeps in a ring counts
-//! as waiting for a drive, and an idle machine would look busy. There epoll watches the sockets and
-//! the ring.
+//! One call of the kernel submits and waits. Before Linux 6.15 a thread that sleeps in a ring
+//! counts as waiting for a drive, and an idle machine would look busy. There epoll watches the
+//! sockets and the ring.
 //! Invariants: a transfer is reported once, when the kernel has let go of its memory. A watched
 //! descriptor may be reported without a reason, so it must not block.
 

@@ -327,7 +327,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     )
     .option(
       "--drive-threads <count>",
-      "at most so many threads send file data to mounts: 0 to 256; 0 leaves it to the main thread (default: one for each core)",
+      "at most so many threads move the file data of mounts: 0 to 256; 0 leaves it to the main thread (default: one for each core)",
       flag(parseDriveThreads),
     )
     .option(

@@ -39,6 +39,8 @@ export class BlockThreads {
   /** Null until the first stream or order comes. */
   #threads: DriveThreads | null = null;
   #cancelMeter: (() => void) | null = null;
+  /** Cancel the timers of fragments without an order. Each thread adds four a second at most. */
+  readonly #expiries = new Set<() => void>();
   /** Why the last stream has stayed on the event loop. */
   #problem: string | null = null;
   #isClosed = false;
@@ -88,14 +90,24 @@ export class BlockThreads {
   #open(): DriveThreads {
     const { transferBytes, sockets } = this.#options;
     return new DriveThreads(
-      { threadsMax: this.#threadCount, pushBytes: transferBytes, readBytes: transferBytes / 2, pushWaitMs, sockets },
+      { threadsMax: this.#threadCount, pushBytes: transferBytes, readBytes: transferBytes / 2, sockets },
       {
         onReads: () => (this.#cancelMeter ??= this.#parts.clock.after(meterMs, () => this.#meter())),
         // The event loop meets a failure again when it reads, and reports it then.
-        onWanted: (driveId, container, done) => void this.onWanted(driveId, container).then(done, done),
+        onWanted: (driveId, container, goOn) => void this.onWanted(driveId, container).then(goOn, goOn),
+        onUnordered: (expire) => this.#expireLater(expire),
         onFailed: (reason) => assert(false, `drive threads never end by themselves, but one has: ${reason}`),
       },
     );
+  }
+
+  #expireLater(expire: () => void): void {
+    if (this.#isClosed) return;
+    const cancel = this.#parts.clock.after(pushWaitMs, () => {
+      this.#expiries.delete(cancel);
+      expire();
+    });
+    this.#expiries.add(cancel);
   }
 
   #withThreads(work: (threads: DriveThreads) => void): void {
@@ -137,5 +149,6 @@ export class BlockThreads {
     this.#threads?.close();
     this.#threads = null;
     this.#cancelMeter?.();
+    for (const cancel of this.#expiries) cancel();
   }
 }

@@ -141,6 +141,15 @@ describe.each(threadKinds)("writes of drive threads: %s", (kind) => {
     return begun.promise;
   }
 
+  test("a fragment without an order is forgotten, and its stream goes on", patiently, async () => {
+    await using bed = await BlockBed.open(kind, { hasInbox: true, transferBytes: 1 << 20 });
+    const mount = await bed.mount();
+    // The second one has to wait for the memory of the first.
+    for (const one of [newPush(200), newPush(200)]) send(mount, one);
+    await arrival(mount);
+    expect(await push(bed, mount)).toBe("thread");
+  });
+
   test("a write that fails gives the error of its drive", patiently, async () => {
     await using bed = await BlockBed.open(kind, { hasInbox: true });
     await using full = await open("/dev/full", "w");

@@ -56,6 +56,7 @@ interface Run {
 
 export class ReadPath {
   readonly #parts: ReadPathParts;
+  readonly #busyBytesMax: number;
   readonly #budget: ByteBudget;
   readonly #scattered: ScatteredReads;
   /** Reads chunks for background work, which yields to users and has budgets of its own. */
@@ -64,7 +65,8 @@ export class ReadPath {
   constructor(parts: ReadPathParts, isBackground = false) {
     const read: SegmentStore["read"] = (segment, offsetBytes, lengthBytes) => parts.store.read(segment, offsetBytes, lengthBytes, true);
     this.#parts = parts;
-    this.#budget = new ByteBudget(isBackground ? busyBytesMin / 4 : Math.max(busyBytesMin, parts.pool.statistics.sizeBytes / 4));
+    this.#busyBytesMax = isBackground ? busyBytesMin : Math.max(busyBytesMin, parts.pool.statistics.sizeBytes / 4);
+    this.#budget = new ByteBudget(isBackground ? busyBytesMin / 4 : this.#busyBytesMax);
     this.#background = isBackground ? this : new ReadPath({ ...parts, store: { read } }, true);
     this.#scattered = new ScatteredReads({
       store: parts.store,
@@ -218,7 +220,7 @@ export class ReadPath {
       costBytes += 4096 + (range ? lastEnd(range.views) - range.beginBytes : storedSpanOf(segment, chunk).lengthBytes + chunk.rawBytes);
     }
     // One read of very many pieces leaves room for others.
-    return Math.min(costBytes, busyBytesMax / 2);
+    return Math.min(costBytes, this.#busyBytesMax / 2);
   }
 
   #fetchNow(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
