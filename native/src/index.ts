@@ -14,6 +14,8 @@ export { setWindowBudget, WireSession } from "./wire.ts";
 export type { WireDriver, WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { NativeAppends } from "./appends.ts";
 export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";
+export { DataThreads } from "./data-threads.ts";
+export type { BlocksFetch, StoredChunk } from "./data-threads.ts";
 export { DriveThreads } from "./drive-threads.ts";
 export type { DriveThreadsOptions } from "./drive-threads.ts";
 export { HeldFragment } from "./held-fragment.ts";

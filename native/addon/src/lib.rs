@@ -10,6 +10,7 @@ mod bind;
 mod cache;
 #[cfg(not(test))]
 mod clock;
+mod data;
 mod descriptor;
 mod digest;
 mod drive;

@@ -53,9 +53,11 @@ pub struct WatchedSession {
     held: Cell<Option<Event>>,
     scratch: *mut [u8],
     watch: Watch,
-    /// None once closed, or handed to a drive thread.
+    /// None once closed, or handed to a thread.
     session: RefCell<Option<Session>>,
     link: OnceCell<Arc<Link>>,
+    /// Of a session that a data thread has. That thread alone reads and writes its stream.
+    data_link: OnceCell<Arc<cfs_data::Link>>,
     events: Cell<c_int>,
 }
 
@@ -66,6 +68,9 @@ impl WatchedSession {
         let scratch = &mut unsafe { &mut *self.scratch }[NUMBERS_BYTES..];
         if let Some(event) = self.held.take() {
             return Some(event);
+        }
+        if let Some(link) = self.data_link.get() {
+            return link.next_event();
         }
         loop {
             match (self.with(|session| session.next_event(scratch))?, self.tap.get()) {
@@ -93,6 +98,9 @@ impl WatchedSession {
     /// Runs `work` unless the session is closed, and then watches for what the session needs.
     pub fn with<T: Default>(&self, work: impl FnOnce(&mut Session) -> T) -> T {
         if let Some(link) = self.link.get() {
+            return link.with(work);
+        }
+        if let Some(link) = self.data_link.get() {
             return link.with(work);
         }
         let mut borrowed = self.session.borrow_mut();
@@ -126,6 +134,7 @@ impl Watched for WatchedSession {
         if self.watch.close() {
             drop((self.session.borrow_mut().take(), self.held.take()));
             self.link.get().inspect(|link| link.close());
+            self.data_link.get().inspect(|link| link.close());
         }
     }
 }
@@ -165,6 +174,7 @@ impl WireBinding {
             watch,
             session,
             link: OnceCell::new(),
+            data_link: OnceCell::new(),
             events: Cell::new(0),
         });
         Watch::adopt(Rc::<WatchedSession>::clone(&watched))?;
@@ -225,6 +235,7 @@ impl WireBinding {
         }
         Ok(match self.watched.link.get() {
             Some(link) => link.write(id, &mut pieces),
+            None if self.watched.data_link.get().is_some() => 0,
             None => self.watched.with(|session| session.write(id, &mut pieces)),
         } as u32)
     }
@@ -250,6 +261,9 @@ impl WireBinding {
     #[napi]
     pub fn aim(&self, env: Env, id: i32, target: Unknown<'_>) -> Result<()> {
         let (address, length) = writable_bytes(env.raw(), target.raw())?;
+        if self.watched.data_link.get().is_some() {
+            return Ok(());
+        }
         // SAFETY: JavaScript keeps the target alive, attached and in place (wire.ts).
         self.watched.with(|session| unsafe { session.aim(id, NonNull::new(ptr::slice_from_raw_parts_mut(address, length))) });
         Ok(())
@@ -277,6 +291,13 @@ impl WireBinding {
     pub fn tap(&self, tap: Tap, link: u32, stream: i32) -> Weak<WatchedSession> {
         self.watched.tap.get_or_init(|| (tap, link, stream));
         Rc::downgrade(&self.watched)
+    }
+
+    /// A data thread watches the socket from now on. Returns the number of the link.
+    pub fn hand_to_data_thread(&self, pool: &mut cfs_data::Pool, stream: i32, group: u32) -> Result<u32> {
+        let link = pool.adopt(&mut self.watched.session.borrow_mut(), stream, group)?;
+        self.watched.watch.pause();
+        Ok(self.watched.data_link.get_or_init(|| link).number)
     }
 
     /// A drive thread watches the socket from now on. Returns the number of the link.
