@@ -73,7 +73,7 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
     await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
       await makeInFirstShard(here.path, "file");
-      // The mount reads ahead from 16 MiB on, in whole windows of 8 MiB.
+      // It is long enough for the read-ahead.
       const expected = content(25 * mebi + 123);
       // After a slow start the mount sends its writes to the serving node for a while.
       const write = async (): Promise<number> => {

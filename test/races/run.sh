@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs drive-threads.rs under ThreadSanitizer. It needs io_uring and micromamba, on x86-64.
+# Runs the tests of this folder under ThreadSanitizer. It needs io_uring and micromamba, on x86-64.
 #
 # The standard library is built again, because the sanitizer must see its locks. conda-forge has its
 # sources, and the nghttp2 that the node binary provides otherwise.

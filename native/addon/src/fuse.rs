@@ -267,6 +267,7 @@ impl FuseDeviceBinding {
     /// Writes messages that each begin with their length, on a pool thread; resolves to 0 or an errno for each.
     #[napi]
     pub fn notify(&self, messages: Uint8Array) -> AsyncTask<NotifyTask> {
+        self.poll.planned.notifies(&messages);
         AsyncTask::new(NotifyTask { notifier: self.poll.notifier(), messages: messages.to_vec() })
     }
 

@@ -82,8 +82,8 @@ export class ClusterWays {
     this.#savedAddresses = new Set(saved.map(formatAddress));
   }
 
-  readonly blocks = async (address: string, signal: AbortSignal): Promise<Connection> =>
-    this.#routes.connect(addressOf(address), { timeoutMs, signal, service: "Blocks" });
+  readonly blocks = async (address: string, signal: AbortSignal, isForThread = false): Promise<Connection> =>
+    this.#routes.connect(addressOf(address), { timeoutMs, signal, service: "Blocks", isForThread });
 
   /** A call of the API, to the first server that answers. */
   async call<Request, Reply>(

@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, formatServers, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
+import { DataThreads } from "@cfs/native";
 import { TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { GatewayCard } from "@cfs/session";
@@ -16,9 +17,12 @@ import { memoryOf, settingsWithCache } from "./cache/cache-memory.ts";
 import type { CacheOptions } from "./cache/cache-options.ts";
 import { openDiskStore } from "./cache/disk-store.ts";
 import { ClusterWays } from "./cluster-ways.ts";
+import { dataThreadCount } from "./data-threads.ts";
+import type { BlockLinksParts } from "./direct/block-links.ts";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
+import { readAheadBytesMax } from "./direct/read-ahead.ts";
 import { ReadCache } from "./direct/read-cache.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
@@ -47,6 +51,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly isAlone?: boolean;
   /** This client packs and encodes large writes to a cluster itself. Default true. */
   readonly hasDirectWrites?: boolean;
+  /** So many data threads may start. Default: CFS_DATA_THREADS, or by the cores. */
+  readonly dataThreads?: number | undefined;
   /** Syncs that arrive in one turn of the event loop share a message. Default false. */
   readonly gathersSyncs?: boolean;
   /** Memory for the results of small reads. Default: none. */
@@ -68,6 +74,8 @@ export interface ConnectedVfs {
   readonly remote: SessionClient;
   readonly reader: DirectReads;
   readonly writer: DirectWrites;
+  /** Undefined if the event loop has to move all bytes. */
+  readonly threads: DataThreads | undefined;
   readonly cache: BlockCache | null;
   /** For the `SnapshotFiles` of this session. */
   readonly snapshotOptions: SnapshotOptions;
@@ -122,7 +130,7 @@ export async function connectVfs(
   { clock, machineClock, logger }: { readonly clock: Clock; readonly machineClock: Clock; readonly logger: Logger },
   options: ConnectOptions,
 ): Promise<ConnectedVfs> {
-  const memory = new PayloadMemory();
+  const [threadsMax, memory] = [dataThreadCount(options.dataThreads), new PayloadMemory(clock, readAheadBytesMax() + (8 << 20))];
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
   const { nodeSecurity, home, server, supervised } = options;
   const handOver = supervised?.handOver;
@@ -152,8 +160,8 @@ export async function connectVfs(
     await certificate?.close();
     throw reason;
   });
-  const reader = new DirectReads({ remote, memory, clock, logger, connect: ways.blocks, nodesTakeTraces: () => remote.nodesTakeTraces });
-  const writer = new DirectWrites({ remote, memory, packMemory: new PackMemory(), clock, logger, connect: ways.blocks });
+  const direct = openDirect({ remote, memory, clock, logger, connect: ways.blocks }, threadsMax);
+  const { reader, writer, threads } = direct;
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
   const { vfs, cache, snapshotOptions } = openVfs(
@@ -165,8 +173,7 @@ export async function connectVfs(
   return {
     vfs,
     remote,
-    reader,
-    writer,
+    ...direct,
     cache,
     snapshotOptions,
     ways,
@@ -182,11 +189,21 @@ export async function connectVfs(
       // mount.
       if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
         for (const part of [remote, reader, writer, ways, certificate]) await part?.close();
+        threads?.close();
         keeping?.end();
       }
       if (closed.status === "rejected") throw closed.reason;
     },
   };
+}
+
+function openDirect(
+  parts: BlockLinksParts & Pick<ConnectedVfs, "remote">,
+  threadsMax: number,
+): Pick<ConnectedVfs, "reader" | "writer" | "threads"> {
+  const threads = threadsMax > 0 ? new DataThreads(threadsMax) : undefined;
+  const reader = new DirectReads({ ...parts, threads, nodesTakeTraces: () => parts.remote.nodesTakeTraces });
+  return { threads, reader, writer: new DirectWrites({ ...parts, threads, packMemory: new PackMemory() }) };
 }
 
 function openVfs(

@@ -25,7 +25,7 @@ export async function reportDeadSession({ clientId, server, home, ...transport }
   const parts = { clock, logger: silentLogger };
   const certificate = await OwnCertificate.open(parts, home, server, { timeoutMs, renewsLater: true });
   const choice = await TransportChoice.open({ ...parts, random: systemRandom() }, transport);
-  const ways = new ClusterWays({ ...parts, pool: new PayloadMemory(), choice, certificate, home }, server);
+  const ways = new ClusterWays({ ...parts, pool: new PayloadMemory(parts.clock), choice, certificate, home }, server);
   const tell = async (address: string): Promise<void> => {
     const connection = await ways.session(AbortSignal.timeout(timeoutMs), address);
     const closed = new Promise((resolve) => (connection.onClosed = resolve));

@@ -3,6 +3,8 @@ export { chooseCertificate, isOfOtherCluster, noCertificateFits } from "./choose
 export { enrolMachine } from "./enrol-machine.ts";
 export { OwnCertificate } from "./own-certificate.ts";
 export type { SessionTroubles } from "./session-troubles.ts";
+export { dataThreadsMax, dataThreadsStatus, parseDataThreads } from "./data-threads.ts";
+export type { DataThreadsStatus } from "./data-threads.ts";
 export { connectGateway, connectVfs } from "./connected-vfs.ts";
 export type { ConnectedVfs } from "./connected-vfs.ts";
 export { reportDeadSession } from "./dead-session.ts";

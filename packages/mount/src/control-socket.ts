@@ -15,7 +15,7 @@ import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { troublesOf } from "@cfs/client";
-import type { CacheStatus, SessionTroubles } from "@cfs/client";
+import type { CacheStatus, DataThreadsStatus, SessionTroubles } from "@cfs/client";
 import { CfsError, listCfsMounts, ownVersion, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
 import { isNobodyThere, listenOn } from "@cfs/rpc";
@@ -50,6 +50,8 @@ export interface MountStatus extends Partial<SessionTroubles>, Partial<WorkerHis
   readonly nativeReadBytes?: number;
   /** File data that the mount has packed and sent to the nodes itself. */
   readonly directWriteBytes: number;
+  /** A mount that is starting, or of an earlier release, lacks it. */
+  readonly dataThreads?: DataThreadsStatus;
   readonly cacheMode: string;
   /** The cache on a local disk, or null. A mount of an earlier release lacks the field. */
   readonly cache?: CacheStatus | null;

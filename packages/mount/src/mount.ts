@@ -57,6 +57,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   readonly cache?: CacheOptions | undefined;
   /** The mount packs and encodes large writes to a cluster itself. */
   readonly hasDirectWrites: boolean;
+  /** So many data threads may start. Default: by the cores. */
+  readonly dataThreads?: number | undefined;
   /** The mount outlives its worker. */
   readonly hasSupervisor: boolean;
   /** Show and store all files as this user's; null shows owners as they are. */

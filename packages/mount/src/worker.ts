@@ -2,7 +2,7 @@
  * The worker of a mount: session with the server, vfs, FUSE session. Reads like a parts list, in
  * start order; stop is the reverse.
  */
-import { connectVfs, troublesOf } from "@cfs/client";
+import { connectVfs, dataThreadsStatus, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, formatServers, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
@@ -243,6 +243,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, whyShutDown:
     directReadBytes: reader.readBytes,
     nativeReadBytes: reader.nativeBytes,
     directWriteBytes: writer.writtenBytes,
+    dataThreads: dataThreadsStatus(connected.threads),
     cache: connected.cache?.status ?? null,
     clientId: remote.clientId,
     ...troublesOf([connected]),

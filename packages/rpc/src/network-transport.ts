@@ -92,7 +92,7 @@ export class NetworkTransport implements Transport {
 
   async connect(address: Address, options: ConnectOptions): Promise<Connection> {
     const security = this.#security();
-    const local = await this.#connectLocally(address, options, security !== null);
+    const local = options.isForThread === true ? null : await this.#connectLocally(address, options, security !== null);
     if (local !== null) return local;
     const peer = formatAddress(address);
     const doing = `cannot connect to ${peer}`;
@@ -110,7 +110,7 @@ export class NetworkTransport implements Transport {
     const peer = formatAddress(address);
     const doing = `cannot connect to ${peer} through ${formatAddress(relay)}`;
     const beginMs = this.#clock.monotonicMs();
-    const stream = await this.connect(relay, { ...options, service: "Relay" }).catch((cause: unknown) => {
+    const stream = await this.connect(relay, { ...options, service: "Relay", isForThread: false }).catch((cause: unknown) => {
       options.signal?.throwIfAborted();
       const { code, text } = CfsError.from(cause);
       // Only a revocation says something about the client. The rest is a fault of this relay.

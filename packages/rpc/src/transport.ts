@@ -134,6 +134,8 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal;
   /** Of a connection. Default "Session". */
   readonly service?: StreamService;
+  /** The connection will be handed over, so it must not be a local stream. Default false. */
+  readonly isForThread?: boolean;
 }
 
 /** A server of a cluster, and others that can be asked when it is away. */

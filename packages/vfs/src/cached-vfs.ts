@@ -137,7 +137,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const result = this.content.read(file, offsetBytes, lengthBytes, wait);
     this.load.counting?.reading(caller ?? file.caller, file.ino, result);
     if (!(result instanceof Promise)) return result;
-    if (!this.stored.usesCache(file.ino)) this.permits.offer(file);
+    this.permits.offer(file);
     return result.then((read) => {
       if (suspensionCount === this.late.suspensionCount && !this.locks.isLost(file)) return read;
       // It has the new bytes, but ends at the size from before the suspension, or lacks its lock.

@@ -32,6 +32,7 @@ import { FileRanges } from "./operations/file-ranges.ts";
 import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
+import type { ReadPermitsParts } from "./operations/read-permits.ts";
 import { References } from "./operations/references.ts";
 import { StoredFiles } from "./operations/stored-files.ts";
 import { Tree } from "./operations/tree.ts";
@@ -145,7 +146,9 @@ export abstract class VfsAssembly {
     this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
-    const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
+    const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>
+      this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);
+    const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
     const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
     remote.listener = sessionEvents({ ...told, logger, invalidate, load });
   }

@@ -72,15 +72,21 @@ impl Poll {
         self.device.borrow().as_ref().is_some_and(|device| device.write_data(head, data).is_ok())
     }
 
+    pub fn was_answered(&self, head: &[u8]) {
+        self.device.borrow().as_ref().inspect(|device| device.was_answered(head));
+    }
+
     /// The requests for JavaScript. Those that `planned` has given back come first.
     fn next_batch(&self, device: &Device) -> Batch {
         let planned = &self.planned;
+        planned.reads.borrow_mut().reap(|head| device.was_answered(head));
         let batch = if planned.reads.borrow().returned.is_empty() {
             device.read_others(|request| planned.reads.borrow_mut().takes(request, || planned.now_ms()))
         } else {
             device.put_batch(&mut planned.reads.borrow_mut().returned)
         };
         planned.send();
+        planned.answer();
         self.watch_returned();
         batch
     }
@@ -203,6 +209,7 @@ impl Watched for Poll {
 
     fn close(&self) {
         if self.watch.close() {
+            self.planned.close();
             drop(self.device.borrow_mut().take());
         }
     }

@@ -9,6 +9,7 @@ use crate::taken::Taken;
 use libc::{c_int, iovec};
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::io::IoSlice;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
@@ -131,6 +132,11 @@ impl Device {
         retry(|| unsafe { libc::writev(self.raw_fd(), vectors.as_ptr(), 2) }).inspect(|()| self.taken.borrow_mut().remove(head))
     }
 
+    /// Another thread has written the reply with this head.
+    pub fn was_answered(&self, head: &[u8]) {
+        self.taken.borrow_mut().remove(head);
+    }
+
     fn read_request(&self, slot: usize) -> Result<usize, c_int> {
         let layout = self.region.layout;
         let address = self.region.at(layout.request_offset(slot), layout.request_bytes()).ok_or(libc::EFAULT)?;
@@ -189,14 +195,21 @@ impl Device {
     }
 }
 
-/// Writes notifications. A write may wait for page and inode locks that only a reply to another request frees: it must run on
-/// a thread that answers no requests.
+/// Writes to the device from any thread.
 pub struct Notifier {
     fd: OwnedFd,
 }
 
 impl Notifier {
+    /// Writes the reply to a request. It never waits.
+    pub fn reply(&self, parts: &[IoSlice]) -> Result<(), c_int> {
+        // SAFETY: an IoSlice is an iovec, and writev only reads.
+        retry(|| unsafe { libc::writev(self.fd.as_raw_fd(), parts.as_ptr().cast(), parts.len() as c_int) })
+    }
+
     /// `messages` is a sequence of messages that each begin with their length (u32). Gives 0 or the errno of each.
+    /// A write may wait for page and inode locks that only a reply to another request frees: it
+    /// must run on a thread that answers no requests.
     pub fn write_all(&self, messages: &[u8]) -> Vec<c_int> {
         let mut results = Vec::new();
         let mut rest = messages;

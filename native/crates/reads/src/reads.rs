@@ -1,8 +1,11 @@
 //! The tables, and the READs that wait for a node. Times are milliseconds of one monotonic clock.
 
+use crate::ahead::Ahead;
 use crate::replies::parse;
+use crate::request::{Request, field};
 use cfs_wire::{message_start, push_varint};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::rc::Rc;
 
 const BLOCK: u64 = 4096;
@@ -16,8 +19,7 @@ const MARGIN_MS: f64 = 100.0;
 const READ: u32 = 15;
 const INTERRUPT: u32 = 36;
 const IOCTL: u32 = 39;
-/// Only reads that pass by the page cache name a lock owner.
-const READ_LOCK_OWNER: u64 = 2 << 32;
+const INVALIDATE_INODE: u32 = 2;
 
 /// The vfs would answer reads of a handle from this version of its file.
 pub struct Permit {
@@ -25,6 +27,8 @@ pub struct Permit {
     pub version: u64,
     pub size: u64,
     pub until_ms: f64,
+    /// Also reads for the page cache.
+    pub fills_pages: bool,
 }
 
 /// Bytes of a version that lie in one fragment, uncompressed.
@@ -40,7 +44,7 @@ pub struct Extent {
 }
 
 struct Read {
-    request: [u8; 80],
+    request: Request,
     /// Of its extent: the version, and the offset in the file.
     key: (u64, u64),
     offset: u64,
@@ -60,7 +64,8 @@ struct Link {
 #[derive(Default)]
 pub struct Reads {
     /// By handle, with the end of its last read.
-    permits: BTreeMap<u64, (Permit, u64)>,
+    pub(crate) permits: BTreeMap<u64, (Permit, u64)>,
+    pub(crate) ahead: Ahead,
     extents: BTreeMap<(u64, u64), Extent>,
     extent_bytes: usize,
     links: BTreeMap<u32, Link>,
@@ -69,15 +74,11 @@ pub struct Reads {
     pub returned: VecDeque<Vec<u8>>,
     /// Handle, bytes and milliseconds of each answer.
     pub answered: Vec<f64>,
-}
-
-/// fuse_in_header and fuse_read_in: opcode 4, unique 8, handle 40, offset 48, size and flags 56.
-fn field(request: &[u8], at: usize) -> u64 {
-    request.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |bytes| u64::from_le_bytes(*bytes))
-}
-
-fn length_of(request: &[u8]) -> u64 {
-    field(request, 56) & 0xffff_ffff
+    /// Version, offset and length of the READs that were taken for loans. One that went back to the
+    /// event loop comes again with a negative length.
+    pub progress: Vec<f64>,
+    /// A READ has reached the end of a loan, so the event loop should read further ahead.
+    pub is_progress_due: bool,
 }
 
 fn cost_of(extent: &Extent) -> usize {
@@ -90,9 +91,27 @@ impl Reads {
         self.permits.insert(handle, (permit, last_end));
     }
 
-    /// None: of all files.
+    /// None: of all files. It waits for the threads that are answering under these permits.
     pub fn revoke(&mut self, ino: Option<u64>) {
         self.permits.retain(|_, (permit, _)| ino.is_some_and(|ino| ino != permit.ino));
+        if self.ahead.is_busy() {
+            let kept: BTreeSet<_> = self.permits.keys().copied().collect();
+            self.recall_ahead(|request| !kept.contains(&request.handle()));
+        }
+    }
+
+    /// Sees notifications before the kernel does. No page is filled after its file was invalidated.
+    pub fn notifies(&mut self, mut messages: &[u8]) {
+        // fuse_out_header and fuse_notify_inval_inode_out: | length 4 | code 4 | zero 8 | node 8 |
+        while !self.permits.is_empty()
+            && let Some(message) = messages.split_off(..(field(messages, 0) as u32 as usize).max(1))
+        {
+            if field(message, 4) as u32 == INVALIDATE_INODE {
+                let node = field(message, 16);
+                self.permits.values_mut().for_each(|(permit, _)| permit.fills_pages &= permit.ino != node);
+                self.recall_ahead(|request| request.node() == node && !request.is_direct());
+            }
+        }
     }
 
     pub fn learn(&mut self, version: u64, begin: u64, extent: Extent) {
@@ -114,7 +133,7 @@ impl Reads {
 
     pub fn close_link(&mut self, number: u32) {
         let reads = self.links.remove(&number).into_iter().flat_map(|link| link.waiting.into_values().flatten());
-        self.returned.extend(reads.map(|read| read.request.to_vec()));
+        self.returned.extend(reads.map(|read| read.request.0.to_vec()));
         if self.links.is_empty() {
             (self.extents, self.extent_bytes) = Default::default();
         }
@@ -123,12 +142,16 @@ impl Reads {
     /// Sees every request of the kernel. True: it is answered here, or comes in `returned`.
     pub fn takes(&mut self, request: &[u8], now_ms: impl FnOnce() -> f64) -> bool {
         match field(request, 4) as u32 {
-            READ if !self.permits.is_empty() => return self.begin(request, now_ms()).is_some(),
+            READ if !self.permits.is_empty() && self.answered.len() < ANSWERED_MAX => {
+                let (Ok(request), now_ms) = (request.try_into().map(Request), now_ms()) else { return false };
+                return self.begin_ahead(request, now_ms, MARGIN_MS).or_else(|| self.begin(request, now_ms)).is_some();
+            }
             // It may shut the mount down.
             IOCTL => self.revoke(None),
             INTERRUPT => {
                 // The loop must see a request before its interrupt.
-                self.abandon(|read| field(&read.request, 8) == field(request, 40));
+                self.abandon(|read| read.request.unique() == field(request, 40));
+                self.abandon_waiting(|read| read.unique() == field(request, 40));
                 if !self.returned.is_empty() {
                     self.returned.push_back(request.to_vec());
                     return true;
@@ -139,14 +162,13 @@ impl Reads {
         false
     }
 
-    fn begin(&mut self, request: &[u8], now_ms: f64) -> Option<()> {
-        let (begin, length) = (field(request, 48), length_of(request));
-        let (permit, last_end) = self.permits.get_mut(&field(request, 40))?;
-        let end = begin.checked_add(length)?;
+    fn begin(&mut self, request: Request, now_ms: f64) -> Option<()> {
+        let (Range { start: begin, end }, length) = (request.range(), request.length());
+        let (permit, last_end) = self.permits.get_mut(&request.handle())?;
         // The loop reads ahead for a sequence.
         let is_next = std::mem::replace(last_end, end) == begin;
-        let is_plain = field(request, 56) & READ_LOCK_OWNER != 0 && (1..=READ_BYTES_MAX).contains(&length) && !is_next;
-        if !is_plain || end > permit.size || now_ms + MARGIN_MS > permit.until_ms || self.answered.len() >= ANSWERED_MAX {
+        let is_plain = request.is_direct() && (1..=READ_BYTES_MAX).contains(&length) && !is_next;
+        if !is_plain || end > permit.size || now_ms + MARGIN_MS > permit.until_ms {
             return None;
         }
         let (&key, extent) = self.extents.range((permit.version, 0)..=(permit.version, begin)).next_back()?;
@@ -155,7 +177,7 @@ impl Reads {
             return None;
         }
         let offset = extent.offset + (begin - key.1);
-        let read = Read { request: request.try_into().ok()?, key, offset, crcs: Rc::clone(&extent.crcs), began_ms: now_ms };
+        let read = Read { request, key, offset, crcs: Rc::clone(&extent.crcs), began_ms: now_ms };
         self.last_id += 1;
         let mut head = Vec::with_capacity(128);
         push_varint(&mut head, self.last_id);
@@ -187,21 +209,20 @@ impl Reads {
         let used = parse(&link.input, |id, blocks| {
             let Some(read) = link.waiting.remove(&id) else { return };
             let Some(Read { request, key, offset, crcs, began_ms }) = read else { return link.abandoned -= 1 };
-            let (handle, skip, length) = (field(&request, 40), (offset % BLOCK) as usize, length_of(&request) as usize);
+            let (handle, skip, length) = (request.handle(), (offset % BLOCK) as usize, request.length() as usize);
             let count = (skip + length).div_ceil(BLOCK as usize);
             let is_good = blocks.len() == count * BLOCK as usize
                 && matches!(cfs_store::first_bad_block(blocks, &crcs, (offset / BLOCK) as usize, count), Ok(None));
             let now_ms = now_ms();
-            let is_permitted = self.permits.get(&handle).is_some_and(|(permit, _)| {
-                permit.version == key.0 && now_ms <= permit.until_ms && field(&request, 48) + length as u64 <= permit.size
-            });
-            // fuse_out_header: | length 4 | error 4 | unique 8 |
-            let head = (u128::from(field(&request, 8)) << 64 | (16 + length as u128)).to_le_bytes();
-            if is_good && is_permitted && reply(&head, &blocks[skip..skip + length]) {
+            let is_permitted = self
+                .permits
+                .get(&handle)
+                .is_some_and(|(permit, _)| permit.version == key.0 && now_ms <= permit.until_ms && request.range().end <= permit.size);
+            if is_good && is_permitted && reply(&request.reply_head(), &blocks[skip..skip + length]) {
                 return self.answered.extend([handle as f64, length as f64, now_ms - began_ms]);
             }
             failed.extend((!is_good).then_some(key));
-            self.returned.push_back(request.to_vec());
+            self.returned.push_back(request.0.to_vec());
         });
         match used {
             Some(count) => drop(link.input.drain(..count)),
@@ -215,14 +236,14 @@ impl Reads {
     pub fn sweep(&mut self, now_ms: f64, patience_ms: f64) -> bool {
         self.abandon(|read| now_ms - read.began_ms > patience_ms);
         self.permits.retain(|_, (permit, _)| now_ms <= permit.until_ms);
-        !self.permits.is_empty() || self.links.values().any(|link| link.waiting.len() > link.abandoned)
+        !self.permits.is_empty() || self.ahead.is_busy() || self.links.values().any(|link| link.waiting.len() > link.abandoned)
     }
 
     fn abandon(&mut self, is_meant: impl Fn(&Read) -> bool) {
         for link in self.links.values_mut() {
             for read in link.waiting.values_mut().filter_map(|read| read.take_if(|read| is_meant(read))) {
                 link.abandoned += 1;
-                self.returned.push_back(read.request.to_vec());
+                self.returned.push_back(read.request.0.to_vec());
             }
         }
     }

@@ -13,7 +13,7 @@ fn crc(block: &[u8]) -> [u8; 4] {
 }
 
 fn permit(version: u64) -> Permit {
-    Permit { ino: 5, version, size: 12_000, until_ms: 200.0 }
+    Permit { ino: 5, version, size: 12_000, until_ms: 200.0, fills_pages: false }
 }
 
 fn request(opcode: u64, handle: u64, offset: u64, length: u64) -> Vec<u8> {

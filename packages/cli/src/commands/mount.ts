@@ -1,7 +1,7 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { checkCacheDirectory } from "@cfs/client";
+import { checkCacheDirectory, dataThreadsMax, parseDataThreads } from "@cfs/client";
 import { formatServers, listCfsMounts, placeOf, shownText, type LogLevel } from "@cfs/core";
 import {
   type CacheMode,
@@ -45,6 +45,7 @@ export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, Kerbe
   readonly options?: readonly MountFlag[];
   readonly cacheMode: CacheMode;
   readonly directWrites: boolean;
+  readonly dataThreads?: number | undefined;
   readonly supervisor?: boolean | undefined;
   readonly uid?: number;
   readonly gid?: number;
@@ -67,6 +68,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     cacheMode: flags.cacheMode,
     cache: cacheOptionsOf(flags),
     hasDirectWrites: flags.directWrites,
+    dataThreads: flags.dataThreads,
     hasSupervisor: flags.supervisor ?? true,
     uid: flags.uid ?? null,
     gid: flags.gid ?? null,
@@ -125,6 +127,11 @@ async function runUpgrade(path: string, command: Command, ui: Ui): Promise<void>
   });
 }
 
+function dataThreadsOption(): Option {
+  const text = `threads that move the data of large reads and writes, 0 to ${dataThreadsMax} (default: one for each core, at most 8)`;
+  return new Option("--data-threads <count>", text).argParser(flag(parseDataThreads)).env("CFS_DATA_THREADS");
+}
+
 /** The flags that `cfs mount` and the mount helper share in meaning. */
 export function mountCommand(ui: Ui, ended: Ended): Command {
   const isRoot = process.getuid?.() === 0;
@@ -164,6 +171,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
         .default("writethrough"),
     )
     .option("--no-direct-writes", "let the servers encode large writes; this machine then sends a third less")
+    .addOption(dataThreadsOption())
     .option("--uid <number>", "show and store all files as owned by this user", flag(parseOwnerId))
     .option("--gid <number>", "show and store all files as owned by this group", flag(parseOwnerId))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))

@@ -47,8 +47,17 @@ test.each([
   ["user", { dev: false, suid: false, flagWords: ["noexec"] }],
   ["user,exec,suid", { dev: false, suid: true, flagWords: ["exec"] }],
   [
-    "uid=1000,gid=100,cache_mode=none,nodirect_writes,nosupervisor,log=/var/log/a,log_level=debug",
-    { uid: 1000, gid: 100, cacheMode: "none", directWrites: false, supervisor: false, log: "/var/log/a", logLevel: "debug" },
+    "uid=1000,gid=100,cache_mode=none,nodirect_writes,data_threads=3,nosupervisor,log=/var/log/a,log_level=debug",
+    {
+      uid: 1000,
+      gid: 100,
+      cacheMode: "none",
+      directWrites: false,
+      dataThreads: 3,
+      supervisor: false,
+      log: "/var/log/a",
+      logLevel: "debug",
+    },
   ],
 ])("-o %s", (words, expected) => {
   expect(parseHelperArguments(["h:1", "/m", "-o", words])).toMatchObject(expected);

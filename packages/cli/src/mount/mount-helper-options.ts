@@ -6,6 +6,7 @@
  * does not know, which are refused unless `-s` asks for silence.
  * Source: mount(8) "External helpers", fuse(8).
  */
+import { parseDataThreads } from "@cfs/client";
 import { oneOf, parseOwnerId, splitSource } from "@cfs/core";
 import { cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
@@ -67,6 +68,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   // mount(8) leaves the quotes around a path with a comma.
   cache_dir: (draft, value) => void (draft.cacheDir = parsePath(value.replace(/^"(.*)"$/s, "$1"))),
   cache_size: (draft, value) => void (draft.cacheSize = parseCacheSize(value)),
+  data_threads: (draft, value) => void (draft.dataThreads = parseDataThreads(value)),
   uid: (draft, value) => void (draft.uid = parseOwnerId(value)),
   gid: (draft, value) => void (draft.gid = parseOwnerId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),

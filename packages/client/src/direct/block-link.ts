@@ -1,18 +1,26 @@
 /**
  * The "Blocks" stream of a mount to one node. It opens with its first use, and closes when idle.
+ * Large transfers go to the streams of data threads where there are any, and fail with this one.
  *
  * Invariant: a read ends within seconds, with bytes or with an error. After a failure reads fail at
  * once, until a connection has succeeded again in the background.
  */
 import { CfsError, currentSpan, spanning, withTrace } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import type { BlocksFetch, DataThreads } from "@cfs/native";
 import type { Connection, Frame, ReceivedFrame } from "@cfs/rpc";
 import { blockRequestsMax, decodeBlocksReply, encodeBlocksRequest, encodePushedName } from "@cfs/session";
 import type { PushedName } from "@cfs/session";
+import { ThreadLinks } from "./thread-links.ts";
 
 export interface BlockLinkParts {
   /** Ends within seconds. */
-  readonly connect: (address: string, signal: AbortSignal) => Promise<Connection>;
+  readonly connect: (address: string, signal: AbortSignal, isForThread?: boolean) => Promise<Connection>;
+  /** Default: the event loop moves all bytes. */
+  readonly threads?: DataThreads | undefined;
+  /** How many nodes are in use. */
+  readonly nodeCount: () => number;
+  readonly take: (lengthBytes: number) => Uint8Array;
   /** Takes back the memory of a received payload. */
   readonly give: (payload: Uint8Array) => void;
   /** All nodes take the context of a trace. Default: false. */
@@ -46,6 +54,7 @@ export class BlockLink {
   readonly #pending = new Map<number, Pending>();
   /** Fragments that have not left yet. The oldest comes first. */
   readonly #pushes = new Set<Push>();
+  readonly #threadLinks: ThreadLinks | undefined;
   #connection: Connection | null = null;
   /** Settles when the connection has ended or the attempt has failed; null after that. */
   #running: Promise<void> | null;
@@ -57,6 +66,8 @@ export class BlockLink {
   constructor(parts: BlockLinkParts, address: string) {
     this.#parts = parts;
     this.#address = address;
+    const { threads, connect } = parts;
+    this.#threadLinks = threads && new ThreadLinks({ ...parts, threads, connect: (signal) => connect(address, signal, true) });
     this.#running = this.#run();
   }
 
@@ -84,10 +95,26 @@ export class BlockLink {
     return spanning(span, reading);
   }
 
+  /** Verified blocks, which the caller gives back. Null: no data thread takes this read. */
+  readOnThread(blocks: BlocksFetch, lengthBytes: number): Promise<Uint8Array> | null {
+    if (this.#failure !== null || this.#threadLinks?.takes(lengthBytes) !== true) return null;
+    this.#usedTick = this.#tick;
+    const target = this.#parts.take(lengthBytes);
+    return this.#threadLinks.fetch(blocks, target).then(
+      () => target,
+      (reason: unknown) => {
+        this.#parts.give(target);
+        throw reason;
+      },
+    );
+  }
+
   /** Borrows the fragment until `onSent`. The serving node reports whether it has arrived. */
   push(name: PushedName, fragment: Uint8Array, onSent: () => void): void {
     this.#usedTick = this.#tick;
     if (this.#failure !== null) return onSent();
+    if (this.#threadLinks?.takes(fragment.length) === true)
+      return void this.#threadLinks.push(encodePushedName(name), fragment).then(onSent, onSent);
     const push = { frame: { head: encodePushedName(name), payload: [fragment], isVerified: true }, tick: this.#tick, onSent };
     this.#pushes.add(push);
     this.#transmit(push);
@@ -109,7 +136,8 @@ export class BlockLink {
   tick(): void {
     this.#tick++;
     const oldest = this.#pending.values().next().value ?? this.#pushes.values().next().value;
-    if (oldest !== undefined && this.#tick - oldest.tick >= requestTicks) this.#fail("it did not answer in time");
+    const waitedTicks = Math.max(this.#tick - (oldest?.tick ?? this.#tick), this.#threadLinks?.tick() ?? 0);
+    if (waitedTicks >= requestTicks) this.#fail("it did not answer in time");
     this.#running ??= this.#run();
   }
 
@@ -153,6 +181,7 @@ export class BlockLink {
     this.#failure = new CfsError("UNREACHABLE", `cannot read from ${this.#address}: ${reason}`);
     for (const pending of this.#pending.values()) pending.reject(this.#failure);
     this.#pending.clear();
+    if (!this.#stop.signal.aborted) this.#threadLinks?.cut();
     // A connection releases what it has got.
     if (this.#connection === null) for (const { onSent } of this.#pushes) onSent();
     this.#pushes.clear();
@@ -163,6 +192,6 @@ export class BlockLink {
   async close(): Promise<void> {
     this.#stop.abort(new CfsError("UNREACHABLE", "the stream is closed"));
     this.#fail("the stream is closed");
-    await this.#running;
+    await Promise.all([this.#running, this.#threadLinks?.close()]);
   }
 }

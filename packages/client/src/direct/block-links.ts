@@ -5,7 +5,7 @@ import type { PayloadPool } from "@cfs/rpc";
 import { BlockLink, linkTickMs } from "./block-link.ts";
 import type { BlockLinkParts } from "./block-link.ts";
 
-export interface BlockLinksParts extends Omit<BlockLinkParts, "give"> {
+export interface BlockLinksParts extends Omit<BlockLinkParts, "take" | "give" | "nodeCount"> {
   /** The connections receive into it. */
   readonly memory: PayloadPool;
   readonly clock: Clock;
@@ -18,7 +18,12 @@ export class BlockLinks {
   isClosed = false;
 
   constructor(parts: BlockLinksParts) {
-    this.#parts = { ...parts, give: (bytes) => parts.memory.release(bytes) };
+    this.#parts = {
+      ...parts,
+      take: (lengthBytes) => parts.memory.allocate(lengthBytes),
+      give: (bytes) => parts.memory.release(bytes),
+      nodeCount: () => this.#links.size,
+    };
     this.#ticks = new Periodic(parts, { intervalMs: linkTickMs, failure: "checking the streams to the nodes failed" }, () => this.#tick());
   }
 

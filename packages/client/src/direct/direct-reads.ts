@@ -21,12 +21,14 @@ import { PlanCache, windowBytes } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
 import { piecesOf, readPieces } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
-import { ReadAhead } from "./read-ahead.ts";
+import { ReadAhead, readAheadBytesMax } from "./read-ahead.ts";
 import { StrideAhead } from "./stride-ahead.ts";
 import type { FetchedSpans, Span } from "./stride-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "sharesWork" | "leaseLeftMs" | "welcomeCount">;
+  /** Memory for the read-ahead. Default: by the memory of the process. */
+  readonly aheadBytesMax?: number;
 }
 
 export class DirectReads implements DataReader {
@@ -45,28 +47,38 @@ export class DirectReads implements DataReader {
   nativeBytes = 0;
 
   constructor(parts: DirectReadsParts) {
-    const { remote, clock, memory } = parts;
+    const { remote, clock, memory, threads, aheadBytesMax = readAheadBytesMax() } = parts;
     const pace = (this.#pace = new ReadPace(clock));
     this.#parts = parts;
-    this.#source = new NodeFragments(parts);
+    this.#source = new NodeFragments(parts, remote.clusterId);
     this.#plans = new PlanCache({ clock, fetchPlan: (...range) => remote.fetchPlan(...range) });
     const reader = new FragmentReader<PlannedSegment>({
       source: this.#source,
       codec: nativeCodec,
       clusterId: remote.clusterId,
       pace: () => pace,
+      rebuildBytesMax: aheadBytesMax / 3,
       onUnreadable(_segment, _index, reason) {
         // The plan is old or the fragment is damaged. The serving node must see both.
         if (reason.code !== "UNREACHABLE") throw reason;
       },
     });
-    this.#reading = { reader, memory };
-    this.#ahead = new ReadAhead({ plans: this.#plans, fetch: (window) => this.#fetchWhole(window), clock });
+    this.#reading = { reader, memory, threads };
+    this.#ahead = new ReadAhead(
+      {
+        plan: (version, offsetBytes) => void this.#plans.use(version, offsetBytes, windowBytes),
+        fetch: (...stretch) => this.#fetchStretch(...stretch),
+        lend: (...stretch) => this.#native?.lend(...stretch) ?? null,
+        clock,
+      },
+      aheadBytesMax,
+    );
     this.#strides = new StrideAhead({ fetch: (version, spans) => this.#fetchSpans(version, spans), clock });
   }
 
   /**
-   * Native code answers small direct reads from now on, if the result gets the permits of the vfs.
+   * Native code answers small direct reads and streams from now on, if the result gets the permits
+   * of the vfs.
    */
   answerNatively(table: FuseReads, onAnswered: (lengthBytes: number, tookMs: number) => void): PermitTaker {
     return (this.#native = new NativeReads({
@@ -75,6 +87,7 @@ export class DirectReads implements DataReader {
       headers: this.#reading.reader.headers,
       leaseLeftMs: () => this.#parts.remote.leaseLeftMs,
       patienceMs: () => this.#pace.patienceMs,
+      onProgress: (...read) => this.#ahead.note(...read),
       onAnswered: (lengthBytes, tookMs) => {
         this.readBytes += lengthBytes;
         this.nativeBytes += lengthBytes;
@@ -87,13 +100,17 @@ export class DirectReads implements DataReader {
     const { remote } = this.#parts;
     // Servers that come back on copies of their drives use the numbers and places of segments
     // again.
-    if (this.#welcomeCount !== remote.welcomeCount) this.#plans.clear();
+    if (this.#welcomeCount !== remote.welcomeCount) for (const part of [this.#plans, this.#ahead]) part.clear();
     this.#welcomeCount = remote.welcomeCount;
-    const ahead = handle === undefined ? null : this.#strides.read(handle, version, { offsetBytes, lengthBytes });
+    this.#native?.reportProgress();
+    const streamed = remote.hasOthers ? this.#ahead.read(version, offsetBytes, lengthBytes) : null;
+    const ahead = streamed ?? (handle === undefined ? null : this.#strides.read(handle, version, { offsetBytes, lengthBytes }));
     if (ahead === null) return this.#readNow(version, offsetBytes, lengthBytes, wait);
-    return untilInterrupted(ahead, wait, (late) => late?.release()).then((range) =>
-      range === null ? this.#readNow(version, offsetBytes, lengthBytes, wait) : { ...range, lengthBytes },
-    );
+    return untilInterrupted(ahead, wait, (late) => late?.release()).then((range) => {
+      if (range === null) return this.#readNow(version, offsetBytes, lengthBytes, wait);
+      if (streamed !== null) this.readBytes += lengthBytes;
+      return { ...range, lengthBytes };
+    });
   }
 
   #readNow(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
@@ -109,9 +126,8 @@ export class DirectReads implements DataReader {
     const pieces = plan === null ? null : piecesOf(plan, offsetBytes - window.beginBytes, lengthBytes);
     if (pieces === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
     try {
-      const ahead = this.#ahead.read(window, offsetBytes, lengthBytes);
-      const range = (ahead && (await ahead)) ?? (await readPieces(this.#reading, pieces));
-      if (lengthBytes <= nativeReadBytesMax && ahead === null) this.#native?.learn(window, plan ?? [], offsetBytes);
+      const range = await readPieces(this.#reading, pieces);
+      if (lengthBytes <= nativeReadBytesMax) this.#native?.learn(window, plan ?? [], offsetBytes);
       this.readBytes += lengthBytes;
       return { lengthBytes, parts: range.parts, release: () => range.release() };
     } catch (reason) {
@@ -121,8 +137,9 @@ export class DirectReads implements DataReader {
     }
   }
 
-  async #fetchWhole({ plan }: PlanWindow): Promise<StoredRange | null> {
-    const pieces = piecesOf((await plan) ?? [], 0, windowBytes);
+  async #fetchStretch(version: FileVersion, offsetBytes: number, lengthBytes: number): Promise<StoredRange | null> {
+    const { plan } = this.#plans.use(version, offsetBytes, windowBytes);
+    const pieces = piecesOf((await plan) ?? [], offsetBytes % windowBytes, lengthBytes);
     return pieces && readPieces(this.#reading, pieces).catch(() => null);
   }
 
@@ -166,7 +183,7 @@ export class DirectReads implements DataReader {
   }
 
   async close(): Promise<void> {
-    this.#ahead.close();
+    this.#ahead.clear();
     this.#strides.close();
     await Promise.all([this.#source.close(), this.#native?.close()]);
   }

@@ -1,6 +1,6 @@
 /**
- * Fills the tables from which native code answers small direct reads
- * (docs/internals/direct-reads.md).
+ * Fills the tables from which native code answers small direct reads, and reads whose bytes are
+ * fetched ahead (docs/internals/direct-reads.md).
  *
  * Invariants: the number of a version belongs to one record of the vfs with one `seq`. A permit
  * ends before the leases do. A sweep is due as long as a permit or a native read exists.
@@ -14,13 +14,16 @@ import type { FragmentReader } from "@cfs/storage/reading";
 import type { FileVersion, PermitTaker, ReadPermit } from "@cfs/vfs";
 import type { BlockLinksParts } from "./block-links.ts";
 import type { PlanWindow } from "./plan-cache.ts";
+import type { Loan } from "./read-ahead.ts";
 
-export interface NativeReadsParts extends Pick<BlockLinksParts, "connect" | "clock" | "logger"> {
+export interface NativeReadsParts extends Pick<BlockLinksParts, "connect" | "clock" | "logger" | "threads"> {
   readonly table: FuseReads;
   readonly headers: FragmentReader<PlannedSegment>["headers"];
   readonly leaseLeftMs: () => number;
   readonly patienceMs: () => number;
   readonly onAnswered: (lengthBytes: number, tookMs: number) => void;
+  /** Native code has taken a read for a loan. A negative length: it has given that read back. */
+  readonly onProgress: (version: FileVersion, offsetBytes: number, lengthBytes: number) => void;
 }
 
 interface Link {
@@ -31,7 +34,9 @@ interface Link {
 }
 
 export const nativeReadBytesMax: number = 64 << 10;
-/** So each handle passes the vfs ten times per second: no read begins in the second half. */
+/**
+ * So the vfs judges each handle ten times per second or more: no read begins in the second half.
+ */
 const permitMs = 200;
 const permitsMax = 1_024;
 const sweepMs = 25;
@@ -44,6 +49,8 @@ export class NativeReads implements PermitTaker {
   /** By handle. They stay until their reads are counted. */
   readonly #permits = new Map<number, ReadPermit>();
   readonly #permitted = new Set<InodeNumber>();
+  /** By the number of the version. */
+  readonly #lent = new Map<number, { readonly version: FileVersion; readonly seq: number; count: number }>();
   readonly #links = new Map<string, Link>();
   readonly #stop = new AbortController();
   #lastNumber = 0;
@@ -53,6 +60,7 @@ export class NativeReads implements PermitTaker {
 
   constructor(parts: NativeReadsParts) {
     this.#parts = parts;
+    if (parts.threads) parts.threads.onWake = () => this.reportProgress();
   }
 
   wants(version: FileVersion): boolean {
@@ -61,7 +69,7 @@ export class NativeReads implements PermitTaker {
 
   permit(permit: ReadPermit): void {
     const { table, leaseLeftMs } = this.#parts;
-    const { handle, version, sizeBytes } = permit;
+    const { handle, version, sizeBytes, fillsPages } = permit;
     const known = this.#versions.get(version);
     if (known?.seq !== version.seq || this.#stop.signal.aborted) return;
     if (this.#permits.size >= permitsMax) {
@@ -70,7 +78,7 @@ export class NativeReads implements PermitTaker {
       this.#permits.clear();
     }
     // The clock is read first, so that a pause of the process can only shorten the permit.
-    table.permit(handle, version.ino, known.number, sizeBytes, table.nowMs() + Math.min(permitMs, leaseLeftMs()));
+    table.permit(handle, version.ino, known.number, sizeBytes, table.nowMs() + Math.min(permitMs, leaseLeftMs()), fillsPages);
     this.#permits.set(handle, permit);
     this.#permitted.add(version.ino);
     this.#keepSweeping();
@@ -96,13 +104,53 @@ export class NativeReads implements PermitTaker {
     const fragmentAt = segmentAt + index * segment.fragmentBytes;
     const [place, header] = [segment.places[index], headers.known(segment, index)];
     if (place === undefined || place.address === "" || header === null) return;
-    let known = this.#versions.get(version);
-    if (known?.seq !== seq) this.#versions.set(version, (known = { seq, number: ++this.#lastNumber }));
+    const number = this.#numberOf(version);
     const from = Math.max(fragmentAt, endBytes - lengthBytes);
     const to = Math.min(fragmentAt + segment.fragmentBytes, endBytes);
     const link = this.#linkTo(place.address).number;
-    table.learn(known.number, from, to - from, link, place.ticket, from - fragmentAt, header.checksums, untilMs - clock.monotonicMs());
+    table.learn(number, from, to - from, link, place.ticket, from - fragmentAt, header.checksums, untilMs - clock.monotonicMs());
     this.#keepSweeping();
+  }
+
+  /** The event loop begins to fetch this range ahead. No other loan may begin at its offset. */
+  lend(version: FileVersion, beginBytes: number, lengthBytes: number): Loan | null {
+    const { table, threads } = this.#parts;
+    if (threads === undefined || this.#stop.signal.aborted) return null;
+    const number = this.#numberOf(version);
+    const lent = this.#lent.get(number) ?? { version, seq: version.seq, count: 0 };
+    const ended = threads.lend((own, task) => table.lend(own, task, number, beginBytes, lengthBytes));
+    this.#lent.set(number, lent);
+    lent.count++;
+    let isOpen = true;
+    return {
+      fill: (parts) => {
+        if (isOpen) table.fill(number, beginBytes, parts);
+        this.reportProgress();
+      },
+      end: () => {
+        isOpen = false;
+        table.withdraw(number, beginBytes);
+        if (--lent.count === 0) this.#lent.delete(number);
+        if (this.#lent.size === 0) table.takeProgress();
+        return ended;
+      },
+    };
+  }
+
+  /** Calls `onProgress` for the reads since the last call. */
+  reportProgress(): void {
+    const progress = this.#lent.size === 0 ? null : this.#parts.table.takeProgress();
+    for (let at = 0; progress !== null && at < progress.length; at += 3) {
+      const lent = this.#lent.get(progress[at] as number);
+      if (lent !== undefined && lent.seq === lent.version.seq)
+        this.#parts.onProgress(lent.version, progress[at + 1] as number, progress[at + 2] as number);
+    }
+  }
+
+  #numberOf(version: FileVersion): number {
+    let known = this.#versions.get(version);
+    if (known?.seq !== version.seq) this.#versions.set(version, (known = { seq: version.seq, number: ++this.#lastNumber }));
+    return known.number;
   }
 
   #linkTo(address: string): Link {
@@ -143,9 +191,13 @@ export class NativeReads implements PermitTaker {
 
   #sweep(): void {
     const { table, patienceMs, clock, logger } = this.#parts;
+    // Otherwise the loop would copy a whole batch of the kernel's read-ahead for each new permit.
+    for (const permit of this.#lent.size > 0 ? [...this.#permits.values()] : [])
+      if (this.#lent.has(this.#versions.get(permit.version)?.number ?? 0)) permit.renew();
     const isBusy = table.sweep(patienceMs());
     this.#isSweeping = false;
     this.#count();
+    this.reportProgress();
     if (isBusy) return this.#keepSweeping();
     this.#permits.clear();
     this.#permitted.clear();

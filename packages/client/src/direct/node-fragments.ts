@@ -1,10 +1,13 @@
 /** The fragments of read plans, fetched from their nodes. */
 import { CfsError } from "@cfs/core";
+import type { DataThreads } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
 import type { PlannedPlace, PlannedSegment } from "@cfs/session";
+import { fragmentBlockBytes } from "@cfs/storage/reading";
 import type { FragmentSource } from "@cfs/storage/reading";
 import { BlockLinks } from "./block-links.ts";
 import type { BlockLinksParts } from "./block-links.ts";
+import { threadBytesMin } from "./thread-links.ts";
 
 const away = new CfsError("UNREACHABLE", "the drive of a fragment is away");
 
@@ -12,8 +15,12 @@ export class NodeFragments implements FragmentSource<PlannedSegment> {
   readonly takesParts = true;
   readonly #memory: PayloadPool;
   readonly #links: BlockLinks;
+  readonly #threads: DataThreads | undefined;
+  readonly #clusterId: Uint8Array;
 
-  constructor(parts: BlockLinksParts) {
+  constructor(parts: BlockLinksParts, clusterId: string) {
+    this.#threads = parts.threads;
+    this.#clusterId = Buffer.from(clusterId, "hex");
     this.#memory = parts.memory;
     this.#links = new BlockLinks(parts);
   }
@@ -27,6 +34,17 @@ export class NodeFragments implements FragmentSource<PlannedSegment> {
     const { address, ticket } = places[index] as PlannedPlace;
     if (address === "" || this.#links.isClosed) return Promise.reject(away);
     return this.#links.to(address).read(ticket, offsetBytes, lengthBytes);
+  }
+
+  fetchVerified(segment: PlannedSegment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> | null {
+    const { address, ticket } = segment.places[index] as PlannedPlace;
+    const lengthBytes = blockCount * fragmentBlockBytes;
+    if (lengthBytes < threadBytesMin || address === "" || this.#links.isClosed) return null;
+    return this.#links.to(address).readOnThread({ clusterId: this.#clusterId, segment, index, ticket, firstBlock }, lengthBytes);
+  }
+
+  rebuild(k: number, present: readonly (Uint8Array | null)[], wanted: number, target: Uint8Array): Promise<void> | null {
+    return target.length >= threadBytesMin && this.#threads?.isRunning === true ? this.#threads.rebuild(k, present, wanted, target) : null;
   }
 
   take(lengthBytes: number): Promise<Uint8Array> {

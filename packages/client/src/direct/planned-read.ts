@@ -1,13 +1,16 @@
 /** Reads by a plan: finds its pieces, reads neighbours together, and unpacks them. */
 import { decompressChunk } from "@cfs/native";
+import type { DataThreads, StoredChunk } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
-import type { PackedPiece, PlannedSegment, PlanPiece, StoredPiece } from "@cfs/session";
+import type { PlannedSegment, PlanPiece, StoredPiece } from "@cfs/session";
 import { cutViews, joinRanges } from "@cfs/storage/reading";
 import type { FragmentReader, StoredRange } from "@cfs/storage/reading";
+import { threadBytesMin } from "./thread-links.ts";
 
 export interface PlannedReadParts {
   readonly reader: FragmentReader<PlannedSegment>;
   readonly memory: PayloadPool;
+  readonly threads?: DataThreads | undefined;
 }
 
 /** Pieces that one access to a segment serves. */
@@ -20,6 +23,7 @@ interface Run {
 
 /** Chunks lie side by side but for their alignment. */
 const gapBytesMax = 4096;
+const nothing = new Uint8Array(0);
 
 /** `offsetBytes` counts from the start of the plan. Null: the plan does not cover the range. */
 export function piecesOf(plan: readonly PlanPiece[], offsetBytes: number, lengthBytes: number): StoredPiece[] | null {
@@ -71,45 +75,72 @@ function runsOf(pieces: readonly StoredPiece[]): Run[] {
 }
 
 /** The bytes of the pieces, one after the other. */
-export function readPieces({ reader, memory }: PlannedReadParts, pieces: readonly StoredPiece[]): Promise<StoredRange> {
+export function readPieces(parts: PlannedReadParts, pieces: readonly StoredPiece[]): Promise<StoredRange> {
+  const { reader } = parts;
   const [first] = pieces;
   if (pieces.length === 1 && first?.kind === "plain") return reader.read(first.segment, first.storedOffsetBytes, first.lengthBytes);
-  const contents = new Map<StoredPiece, Uint8Array[]>();
-  const reading = runsOf(pieces).map(async (run) =>
-    unpackRun(run, await reader.read(run.segment, run.beginBytes, run.endBytes - run.beginBytes), memory, contents),
-  );
-  return joinRanges(reading).then((all) => ({
-    parts: pieces.flatMap((piece) => contents.get(piece) as Uint8Array[]),
-    release: () => all.release(),
-  }));
+  const offsets = new Map<StoredPiece, number>();
+  let storedBytes = 0;
+  const reading = runsOf(pieces).map(({ segment, beginBytes, endBytes, pieces: own }) => {
+    for (const piece of own) offsets.set(piece, storedBytes + piece.storedOffsetBytes - beginBytes);
+    storedBytes += endBytes - beginBytes;
+    return reader.read(segment, beginBytes, endBytes - beginBytes);
+  });
+  return joinRanges(reading).then((stored) => unpackPieces(parts, pieces, offsets, stored));
 }
 
-/** Adds to `contents`. The result only owns that memory. */
-function unpackRun(
-  { pieces, beginBytes }: Run,
+/** `offsets` says where each piece begins in `stored`, which the result owns. */
+async function unpackPieces(
+  { memory, threads }: PlannedReadParts,
+  pieces: readonly StoredPiece[],
+  offsets: ReadonlyMap<StoredPiece, number>,
   stored: StoredRange,
-  memory: PayloadPool,
-  contents: Map<StoredPiece, Uint8Array[]>,
-): StoredRange {
-  const buffers: Uint8Array[] = [];
+): Promise<StoredRange> {
+  const rawBytes = pieces.reduce((sum, piece) => sum + (piece.kind === "packed" ? piece.rawBytes : 0), 0);
+  const raw = rawBytes === 0 ? nothing : memory.allocate(rawBytes);
+  const [parts, chunks] = [[] as Uint8Array[], [] as StoredChunk[]];
+  let at = 0;
+  /** Whole chunks that follow each other make one part. */
+  let last = { partCount: -1, beginBytes: 0, endBytes: 0 };
+  for (const piece of pieces) {
+    const storedOffsetBytes = offsets.get(piece) as number;
+    if (piece.kind === "plain") {
+      parts.push(...cutViews(stored.parts, storedOffsetBytes, piece.lengthBytes));
+      continue;
+    }
+    chunks.push({ storedOffsetBytes, storedBytes: piece.storedBytes, rawBytes: piece.rawBytes, codec: piece.codec });
+    const beginBytes = at + piece.rawOffsetBytes;
+    if (last.partCount !== parts.length || last.endBytes !== beginBytes) last = { partCount: parts.length + 1, beginBytes, endBytes: 0 };
+    last.endBytes = beginBytes + piece.lengthBytes;
+    parts[last.partCount - 1] = raw.subarray(last.beginBytes, last.endBytes);
+    at += piece.rawBytes;
+  }
+  const releaseRaw = (): void => (raw === nothing ? undefined : memory.release(raw));
   const release = (): void => {
     stored.release();
-    for (const buffer of buffers) memory.release(buffer);
-  };
-  const unpack = ({ codec, rawBytes, rawOffsetBytes, lengthBytes }: PackedPiece, views: readonly Uint8Array[]): Uint8Array => {
-    const raw = memory.allocate(rawBytes);
-    buffers.push(raw);
-    decompressChunk(codec, views.length === 1 ? (views[0] as Uint8Array) : Buffer.concat(views), rawBytes, raw);
-    return raw.subarray(rawOffsetBytes, rawOffsetBytes + lengthBytes);
+    releaseRaw();
   };
   try {
-    for (const piece of pieces) {
-      const views = cutViews(stored.parts, piece.storedOffsetBytes - beginBytes, storedBytesOf(piece));
-      contents.set(piece, piece.kind === "plain" ? views : [unpack(piece, views)]);
-    }
-    return { parts: [], release };
+    if (rawBytes >= threadBytesMin && threads?.isRunning === true) await threads.unpack(stored.parts, chunks, raw);
+    else unpackHere(stored.parts, chunks, raw);
   } catch (reason) {
     release();
     throw reason;
+  }
+  if (chunks.length < pieces.length) return { parts, release };
+  stored.release();
+  return { parts, release: releaseRaw };
+}
+
+function unpackHere(stored: readonly Uint8Array[], chunks: readonly StoredChunk[], raw: Uint8Array): void {
+  let at = 0;
+  for (const { storedOffsetBytes, storedBytes, rawBytes, codec } of chunks) {
+    const views = cutViews(stored, storedOffsetBytes, storedBytes);
+    decompressChunk(
+      codec,
+      views.length === 1 ? (views[0] as Uint8Array) : Buffer.concat(views),
+      rawBytes,
+      raw.subarray(at, (at += rawBytes)),
+    );
   }
 }

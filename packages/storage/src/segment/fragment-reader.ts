@@ -28,6 +28,8 @@ export interface FragmentReaderParts<Segment> {
   readonly source: FragmentSource<Segment>;
   readonly codec: FragmentCodec;
   readonly clusterId: string;
+  /** What all rebuilds together may hold. Default: 12 MiB. */
+  readonly rebuildBytesMax?: number;
   readonly orderOf?: (drive: number) => number;
   /** Null: reads are not hedged at the moment. */
   readonly pace: () => ReadPace | null;
@@ -44,7 +46,7 @@ const strayBytesMax = 4 << 20;
 
 export class FragmentReader<Segment extends ReadSegment> {
   readonly #parts: FragmentReaderParts<Segment>;
-  readonly #rebuilds = new ByteBudget(rebuildBytesMax);
+  readonly #rebuilds: ByteBudget;
   /** Held by reads that their rebuild has left behind. */
   #strayBytes = 0;
   readonly headers: FragmentHeaders<Segment>;
@@ -53,6 +55,7 @@ export class FragmentReader<Segment extends ReadSegment> {
 
   constructor(parts: FragmentReaderParts<Segment>) {
     this.#parts = parts;
+    this.#rebuilds = new ByteBudget(parts.rebuildBytesMax ?? rebuildBytesMax);
     this.headers = new FragmentHeaders(parts.source, parts.codec, parts.clusterId);
   }
 
@@ -151,7 +154,12 @@ export class FragmentReader<Segment extends ReadSegment> {
   }
 
   /** Verified blocks from the drive of their fragment only. */
-  async readOwn({ segment, index, firstBlock, blockCount }: Blocks<Segment>): Promise<Uint8Array> {
+  readOwn(blocks: Blocks<Segment>): Promise<Uint8Array> {
+    const { segment, index, firstBlock, blockCount } = blocks;
+    return this.#parts.source.fetchVerified?.(segment, index, firstBlock, blockCount) ?? this.#fetchAndVerify(blocks);
+  }
+
+  async #fetchAndVerify({ segment, index, firstBlock, blockCount }: Blocks<Segment>): Promise<Uint8Array> {
     const { source, codec } = this.#parts;
     const known = this.headers.known(segment, index);
     const isJoined = known === null && firstBlock === 0 && source.takesParts === true;
@@ -190,7 +198,9 @@ export class FragmentReader<Segment extends ReadSegment> {
           if (buffers.length < k)
             throw new CfsError("IO", `segment ${id}: only ${buffers.length} of the ${k} fragments that are needed can be read`, { cause });
           target ??= await source.take(lengthBytes);
-          codec.rebuild(k, m, present, blocks.index, target.subarray(at, end));
+          const elsewhere = source.rebuild?.(k, present, blocks.index, target.subarray(at, end)) ?? null;
+          if (elsewhere === null) codec.rebuild(k, m, present, blocks.index, target.subarray(at, end));
+          else await elsewhere;
           if (end === lengthBytes) return target;
         } catch (reason) {
           if (target !== undefined) source.give(target);

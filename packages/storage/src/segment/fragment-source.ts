@@ -26,6 +26,13 @@ export interface FragmentSource<Segment> {
   isHere(segment: Segment, index: number): boolean;
   /** Gives a buffer with unverified bytes of the fragment. Its header page is at offset 0. */
   fetch(segment: Segment, index: number, offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
+  /**
+   * Gives blocks that another thread has checked as the reader would, with their header. Null: the
+   * reader has to fetch and check them.
+   */
+  fetchVerified?(segment: Segment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> | null;
+  /** Has another thread do the work of `FragmentCodec.rebuild`. Null: the reader has to do it. */
+  rebuild?(k: number, present: readonly (Uint8Array | null)[], wanted: number, target: Uint8Array): Promise<void> | null;
   /** Gives a buffer with any content. */
   take(lengthBytes: number): Promise<Uint8Array>;
   /** Takes back a buffer of `fetch` or `take`. */

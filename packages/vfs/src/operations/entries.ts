@@ -45,6 +45,8 @@ export class Entries {
   readonly #privileged: Set<InodeNumber> = new Set();
   /** The kernel must ask for these attributes again; `done` when it has forgotten them. */
   onStaleAttributes: (ino: InodeNumber, done?: () => void) => void = (_ino, done) => done?.();
+  /** Somebody has opened the file for writing. */
+  onWriter: (ino: InodeNumber) => void = () => undefined;
 
   constructor(
     parts: { readonly leases: Pick<Leases, "validityOf" | "validityOfDirectory" | "validityOfFile">; readonly lazyAtimes: LazyAtimes },
@@ -111,6 +113,7 @@ export class Entries {
     written.handles++;
     if (isCached) written.cachedHandles++;
     this.#written.set(inode.ino, written);
+    this.onWriter(inode.ino);
   }
 
   removeWriter(ino: InodeNumber, wasCached: boolean): void {

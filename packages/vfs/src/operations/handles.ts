@@ -68,6 +68,10 @@ export class HandleTable<T extends { readonly handle: number }> {
     return opened;
   }
 
+  has(handle: number): boolean {
+    return this.#open.has(handle);
+  }
+
   get(handle: number): T {
     const opened = this.#open.get(handle);
     if (opened === undefined) throw quickError("BAD_HANDLE", `handle ${handle} is not open`);

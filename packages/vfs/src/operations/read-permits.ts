@@ -1,9 +1,10 @@
 /**
- * Lets somebody else answer the reads of a handle that pass by the page cache, for a short time.
+ * Lets somebody else answer the reads of a handle, for a short time.
  *
  * Invariant: a permit is revoked in the synchronous step in which the record of its inode changes
- * or goes, or in which a lock on it is lost. The record goes before its lease does. The taker
- * itself ends a permit when the leases run out.
+ * or goes, in which a lock on it is lost, or in which it gets a writer. The record goes before its
+ * lease does. The taker itself ends a permit when the leases run out, and fills no more pages once
+ * the kernel is told to forget the file.
  */
 import type { InodeNumber } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -11,6 +12,7 @@ import type { Attempts } from "../commands/attempts.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { LoadMeter } from "../load-meter.ts";
 import type { FileVersion } from "../remote.ts";
+import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
 import { openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
@@ -19,8 +21,12 @@ export interface ReadPermit {
   readonly handle: number;
   readonly version: FileVersion;
   readonly sizeBytes: number;
+  /** Also reads for the page cache. A writer needs to know each of those (written-pages.ts). */
+  readonly fillsPages: boolean;
   /** Counts a read for `cfs top`. */
   count(lengthBytes: number): void;
+  /** The taker gets a new permit, if a read of the handle would bring one now. */
+  renew(): void;
 }
 
 export interface PermitTaker {
@@ -35,7 +41,10 @@ export interface ReadPermitsParts {
   readonly attempts: Pick<Attempts, "gate">;
   readonly leases: Pick<Leases, "isHeld" | "isRecalled">;
   readonly content: Pick<FileContent, "isAtimeDue">;
+  readonly entries: Pick<Entries, "isOpenForWriting" | "onWriter">;
   readonly load: LoadMeter;
+  /** The handle is open, has lost no lock, and does not read through a cache on a disk. */
+  readonly readsPlainly: (file: FileHandle) => boolean;
 }
 
 export class ReadPermits {
@@ -45,16 +54,19 @@ export class ReadPermits {
   constructor(parts: ReadPermitsParts) {
     this.#parts = parts;
     parts.state.watchInodes((ino) => this.taker?.revoke(ino));
+    parts.entries.onWriter = (ino) => this.taker?.revoke(ino);
   }
 
-  /** A read of the handle has begun, and its lock is not lost. */
-  offer({ handle, ino, flags, caller }: FileHandle): void {
-    const { state, attempts, leases, content, load } = this.#parts;
+  /** The handle has begun a read, now or earlier. */
+  offer(file: FileHandle): void {
+    const { handle, ino, flags, caller, hasCached } = file;
+    const { state, attempts, leases, content, entries, load, readsPlainly } = this.#parts;
     const version = state.peekInode(ino);
-    if (!version?.inode || this.taker?.wants(version) !== true) return;
+    if (!version?.inode || this.taker?.wants(version) !== true || !readsPlainly(file)) return;
     if (attempts.gate !== null || !leases.isHeld(ino) || leases.isRecalled(ino)) return;
     if ((flags & openNoAtime) === 0 && content.isAtimeDue(version.inode)) return;
     const count = (lengthBytes: number): void => load.counting?.reading(caller, ino, { lengthBytes, parts: [], release: () => undefined });
-    this.taker.permit({ handle, version, sizeBytes: version.inode.sizeBytes, count });
+    const fillsPages = hasCached === true && !entries.isOpenForWriting(ino);
+    this.taker.permit({ handle, version, sizeBytes: version.inode.sizeBytes, fillsPages, count, renew: () => this.offer(file) });
   }
 }

@@ -32,6 +32,7 @@ export function simReader({ wires, process, session, clock, logger }: SimSenderP
     remote: session,
     connect: (address, signal) => wires.connect(process, addressOf(address).port, "Blocks", signal),
     memory: { allocate: (lengthBytes) => new Uint8Array(lengthBytes), release: () => undefined },
+    aheadBytesMax: 40 << 20,
     clock,
     logger,
   });

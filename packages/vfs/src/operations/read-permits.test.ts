@@ -1,0 +1,41 @@
+/** When somebody else may fill the page cache. */
+import { inodeNumber } from "@cfs/core";
+import { expect, test } from "vitest";
+import { Entries } from "./entries.ts";
+import type { FileHandle } from "./handles.ts";
+import { ReadPermits } from "./read-permits.ts";
+import type { ReadPermitsParts } from "./read-permits.ts";
+
+test("only after a cached read of the handle, and never beside a writer or during a recall", () => {
+  const [ino, entries, events] = [inodeNumber(1, 7), new Entries({} as never, { kernelOwnsTimes: false }), [] as unknown[]];
+  let [isRecalled, isOpen, renew] = [false, true, (): void => undefined];
+  const permits = new ReadPermits({
+    state: { watchInodes: () => undefined, peekInode: () => ({ ino, seq: 0, inode: { sizeBytes: 9 } }) },
+    attempts: { gate: null },
+    leases: { isHeld: () => true, isRecalled: () => isRecalled },
+    content: { isAtimeDue: () => false },
+    entries,
+    readsPlainly: () => isOpen,
+  } as unknown as ReadPermitsParts);
+  permits.taker = {
+    wants: () => true,
+    permit: (permit) => {
+      events.push(permit.fillsPages);
+      renew = () => permit.renew();
+    },
+    revoke: (revoked) => events.push(revoked),
+  };
+  const direct = { handle: 1, ino, flags: 0 } as FileHandle;
+  const cached: FileHandle = { ...direct, hasCached: true };
+  permits.offer(direct);
+  permits.offer(cached);
+  entries.addWriter({ ino, sizeBytes: 9 }, false);
+  renew();
+  entries.removeWriter(ino, false);
+  renew();
+  isRecalled = true;
+  renew();
+  [isRecalled, isOpen] = [false, false];
+  renew();
+  expect(events).toEqual([false, true, ino, false, true]);
+});
