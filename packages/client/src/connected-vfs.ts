@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, formatServers, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, formatAddress, formatServers, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { DataThreads } from "@cfs/native";
 import { TransportChoice } from "@cfs/rpc";
@@ -94,6 +94,8 @@ export interface ConnectedVfs {
 
 const connectTimeoutMs = 5_000;
 const retryMs = 200;
+/** The way through a single server takes less CPU time in all. With few cores, that counts. */
+const singleThreadsMin = 4;
 const enrolAgainMs = 2_000;
 
 /** Connects with clocks of its own. The process stays alive until the session is closed. */
@@ -160,7 +162,7 @@ export async function connectVfs(
     await certificate?.close();
     throw reason;
   });
-  const direct = openDirect({ remote, memory, clock, logger, connect: ways.blocks }, threadsMax);
+  const direct = openDirect({ remote, memory, clock, logger, connect: ways.blocks }, threadsMax, server);
   const { reader, writer, threads } = direct;
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
@@ -200,9 +202,11 @@ export async function connectVfs(
 function openDirect(
   parts: BlockLinksParts & Pick<ConnectedVfs, "remote">,
   threadsMax: number,
+  server: ServerAddress,
 ): Pick<ConnectedVfs, "reader" | "writer" | "threads"> {
   const threads = threadsMax > 0 ? new DataThreads(threadsMax) : undefined;
-  const reader = new DirectReads({ ...parts, threads, nodesTakeTraces: () => parts.remote.nodesTakeTraces });
+  const singleAddress = threadsMax >= singleThreadsMin ? formatAddress(server) : undefined;
+  const reader = new DirectReads({ ...parts, threads, singleAddress, nodesTakeTraces: () => parts.remote.nodesTakeTraces });
   return { threads, reader, writer: new DirectWrites({ ...parts, threads, packMemory: new PackMemory() }) };
 }
 

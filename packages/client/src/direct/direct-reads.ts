@@ -29,6 +29,8 @@ export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "sharesWork" | "leaseLeftMs" | "welcomeCount">;
   /** Memory for the read-ahead. Default: by the memory of the process. */
   readonly aheadBytesMax?: number;
+  /** HOST:PORT at which a single server is reached. Default: it reads streams for the mount. */
+  readonly singleAddress?: string | undefined;
 }
 
 export class DirectReads implements DataReader {
@@ -50,7 +52,7 @@ export class DirectReads implements DataReader {
     const { remote, clock, memory, threads, aheadBytesMax = readAheadBytesMax() } = parts;
     const pace = (this.#pace = new ReadPace(clock));
     this.#parts = parts;
-    this.#source = new NodeFragments(parts, remote.clusterId);
+    this.#source = new NodeFragments(parts, remote.clusterId, () => (remote.hasOthers ? undefined : parts.singleAddress));
     this.#plans = new PlanCache({ clock, fetchPlan: (...range) => remote.fetchPlan(...range) });
     const reader = new FragmentReader<PlannedSegment>({
       source: this.#source,
@@ -103,7 +105,8 @@ export class DirectReads implements DataReader {
     if (this.#welcomeCount !== remote.welcomeCount) for (const part of [this.#plans, this.#ahead]) part.clear();
     this.#welcomeCount = remote.welcomeCount;
     this.#native?.reportProgress();
-    const streamed = remote.hasOthers ? this.#ahead.read(version, offsetBytes, lengthBytes) : null;
+    const isDirect = remote.hasOthers || this.#parts.singleAddress !== undefined;
+    const streamed = isDirect ? this.#ahead.read(version, offsetBytes, lengthBytes) : null;
     const ahead = streamed ?? (handle === undefined ? null : this.#strides.read(handle, version, { offsetBytes, lengthBytes }));
     if (ahead === null) return this.#readNow(version, offsetBytes, lengthBytes, wait);
     return untilInterrupted(ahead, wait, (late) => late?.release()).then((range) => {

@@ -17,27 +17,35 @@ export class NodeFragments implements FragmentSource<PlannedSegment> {
   readonly #links: BlockLinks;
   readonly #threads: DataThreads | undefined;
   readonly #clusterId: Uint8Array;
+  readonly #singleAddress: () => string | undefined;
 
-  constructor(parts: BlockLinksParts, clusterId: string) {
+  constructor(parts: BlockLinksParts, clusterId: string, singleAddress: () => string | undefined) {
+    this.#singleAddress = singleAddress;
     this.#threads = parts.threads;
     this.#clusterId = Buffer.from(clusterId, "hex");
     this.#memory = parts.memory;
     this.#links = new BlockLinks(parts);
   }
 
-  isHere({ places }: PlannedSegment, index: number): boolean {
-    const { address } = places[index] as PlannedPlace;
+  /** A single server need not know its own address. A fragment that is away has no ticket. */
+  #placeOf({ places }: PlannedSegment, index: number): PlannedPlace {
+    const [place, address] = [places[index] as PlannedPlace, this.#singleAddress()];
+    return address === undefined || place.ticket.length === 0 ? place : { ...place, address };
+  }
+
+  isHere(segment: PlannedSegment, index: number): boolean {
+    const { address } = this.#placeOf(segment, index);
     return address !== "" && this.#links.isHere(address);
   }
 
-  fetch({ places }: PlannedSegment, index: number, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
-    const { address, ticket } = places[index] as PlannedPlace;
+  fetch(segment: PlannedSegment, index: number, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
+    const { address, ticket } = this.#placeOf(segment, index);
     if (address === "" || this.#links.isClosed) return Promise.reject(away);
     return this.#links.to(address).read(ticket, offsetBytes, lengthBytes);
   }
 
   fetchVerified(segment: PlannedSegment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> | null {
-    const { address, ticket } = segment.places[index] as PlannedPlace;
+    const { address, ticket } = this.#placeOf(segment, index);
     const lengthBytes = blockCount * fragmentBlockBytes;
     if (lengthBytes < threadBytesMin || address === "" || this.#links.isClosed) return null;
     return this.#links.to(address).readOnThread({ clusterId: this.#clusterId, segment, index, ticket, firstBlock }, lengthBytes);

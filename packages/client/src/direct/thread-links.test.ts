@@ -16,10 +16,10 @@ const content = Buffer.from(random)
   .fill(randomBytes(77), 500_000, 700_000);
 
 /** Reads the file until the threads fetch the bytes of the nodes that answer. */
-async function warm(bed: ThreadBed, reader = bed.newReader()): Promise<DirectReads> {
+async function warm(bed: ThreadBed, reader = bed.newReader(), stepBytes?: number): Promise<DirectReads> {
   const isWarm = async (): Promise<boolean> => {
     const beforeBytes = bed.threads.fetchedBytes;
-    expect(await bed.differences(reader)).toEqual([]);
+    expect(await bed.differences(reader, stepBytes)).toEqual([]);
     return bed.threads.fetchedBytes - beforeBytes > 9 * mebi;
   };
   await vi.waitUntil(isWarm, { ...patiently, interval: 50 });
@@ -44,6 +44,16 @@ test.each([1, 4])("one stream spreads over %i threads, which start with it", pat
   expect(bed.servedBytes).toBe(0);
   await Promise.all([small.close(), reader.close()]);
   await expect.poll(() => [bed.lent.size, bed.threads.connectionCount], patiently).toEqual([0, 0]);
+});
+
+test("threads read ahead from a single server, which reads only the start", patiently, async () => {
+  await using bed = await ThreadBed.open(2);
+  bed.store(random);
+  bed.makeSingle();
+  const reader = await warm(bed, bed.newReader(true), mebi);
+  bed.servedBytes = 0;
+  expect(await bed.differences(reader, mebi)).toEqual([]);
+  expect(bed.servedBytes).toBe(4 * mebi);
 });
 
 const damages: Record<string, (node: BedNode) => void> = {

@@ -112,11 +112,22 @@ export class ThreadBed {
     }
   }
 
-  newReader(): DirectReads {
+  /** Node 0 becomes a single server, which does not know its address. It lacks the parity. */
+  makeSingle(): void {
+    const [own, other] = this.nodes as [BedNode, BedNode];
+    for (const [id, fragment] of other.fragments) own.fragments.set(128 + id, fragment);
+    for (const segment of new Set(this.#pieces.map((piece) => piece.segment))) {
+      const tickets = [Uint8Array.of(segment.id), Uint8Array.of(128 + segment.id), new Uint8Array(0)];
+      Object.assign(segment, { places: tickets.map((ticket, drive) => ({ drive, address: "", ticket })) });
+    }
+  }
+
+  newReader(isSingle = false): DirectReads {
     const content = this.#content;
-    const remote = { clusterId, hasOthers: true, sharesWork: true, leaseLeftMs: 1_000, welcomeCount: 0 };
+    const remote = { clusterId, hasOthers: !isSingle, sharesWork: true, leaseLeftMs: 1_000, welcomeCount: 0 };
     const reader = new DirectReads({
       ...this.linkParts,
+      singleAddress: this.nodes[0]?.address,
       remote: {
         ...remote,
         fetchPlan: async (_, offsetBytes, lengthBytes) =>
