@@ -11,7 +11,10 @@ test.skipIf(reason !== null)("the busiest parts include the mount and a server, 
     await cluster.nodes[2].end("SIGKILL");
     const words = ["bench", path, "--size", "32M", "--files", "20", "--threads", "1", "--seconds", "1", "--json"];
     const { stdout } = await cluster.cfsMust(words);
-    const { figures, notMeasured } = JSON.parse(stdout);
+    const { figures, notMeasured } = JSON.parse(stdout) as {
+      figures: { busiest: { name: string; of: string }[] }[];
+      notMeasured: string[];
+    };
     const parts = figures.flatMap(({ busiest }) => busiest.map(({ name, of }) => `${name} of ${of}`));
     expect(parts).toContain("event loop of the mount");
     expect(parts).toContainEqual(expect.stringMatching(/^event loop of server [12]$/));

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { limitsBetween, limitText } from "./limits.ts";
 
-const reading = (of, atMs, parts) => ({
+const reading = (of: string, atMs: number, parts: Record<string, number>) => ({
   of,
   atMs,
   parts: Object.entries(parts).map(([name, busyMs]) => ({ kind: name.split(" ")[0], key: name, name, busyMs })),
 });
 const before = [reading("the mount", 0, { "thread a": 500, "link eth0": 9e6 }), reading("server 2", 7000, { "drive /d": 40 })];
-const textAfter = (mount, server, ms = 1000) =>
+const textAfter = (mount: Record<string, number>, server: Record<string, number>, ms = 1000) =>
   limitText(limitsBetween(before, [reading("the mount", ms, mount), reading("server 2", 7000 + ms, server)]));
 
 test.each([
