@@ -1,4 +1,5 @@
 /** What a message of a mount costs, and whether it frees something that others may wait for. */
+import { streamBytesMax } from "../format/allotment-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { operationLoadBytes } from "./rate-scheduler.ts";
 import type { Job } from "./rate-scheduler.ts";
@@ -7,7 +8,7 @@ export type FrameCost = Omit<Job, "begin">;
 
 /** A request can name any length, and the server rejects the long ones. */
 const lengthBytesMax = 4 << 20;
-/** About one segment. */
+/** A usual segment. Only `packed` tells how much more that of a stream has. */
 const storeLoadBytes = 2 << 20;
 const free: FrameCost = { bytes: 0, operations: 0, loadBytes: 0, isTimed: false };
 const oneOperation: FrameCost = { ...free, operations: 1 };
@@ -41,7 +42,9 @@ export function costOf(message: ClientMessage, payloadBytes: number): FrameCost 
   if (message.type === "command") return transfer(payloadBytes);
   if (message.type === "request") return costOfRequest(message.request);
   if (message.type !== "packed") return free;
-  return { bytes: 0, operations: message.writes.length, loadBytes: operationLoadBytes, isTimed: true };
+  const segmentBytes = message.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0);
+  const restBytes = Math.max(0, Math.min(segmentBytes, streamBytesMax) - storeLoadBytes);
+  return { bytes: 0, operations: message.writes.length, loadBytes: restBytes + operationLoadBytes, isTimed: true };
 }
 
 /** The answer to a recall, a flush, the stop of a server, or a new epoch. */
