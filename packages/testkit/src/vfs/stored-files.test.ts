@@ -16,12 +16,15 @@ async function stored(mount: Mounted, name = "file"): Promise<{ handle: number; 
 test("only durable extents go through the cache, and an access time is no change", async () => {
   const read = vi.fn<ContentCache["read"]>((file, offsetBytes, lengthBytes) => file.fetch(offsetBytes, lengthBytes));
   const mount = new Mounted({ cache: { read } });
-  const offer = vi.spyOn(mount.vfs.permits, "offer");
+  const permit = vi.fn();
+  mount.vfs.permits.taker = { wants: () => true, permit, revoke: () => undefined };
   const { handle, file } = await stored(mount);
   const { atime } = await mount.attributes(file.ino);
   expect(await mount.read(handle, 0, 20_000)).toEqual(data);
   expect((await mount.attributes(file.ino)).atime).not.toEqual(atime);
-  expect([read.mock.calls.length, offer.mock.calls.length, file.isCurrent()]).toEqual([1, 0, true]);
+  // The access time is not due any more, so only the cache stands against a permit.
+  await mount.read(handle, 0, 20_000);
+  expect([read.mock.calls.length, permit.mock.calls.length, file.isCurrent()]).toEqual([2, 0, true]);
   const writing = mount.write(handle, 0, "new");
   expect([mount.vfs.storedFile(handle), file.isCurrent()]).toEqual([null, false]);
   await writing;
