@@ -16,7 +16,7 @@ async function stored(mount: Mounted, name = "file"): Promise<{ handle: number; 
 test("only durable extents go through the cache, and an access time is no change", async () => {
   const read = vi.fn<ContentCache["read"]>((file, offsetBytes, lengthBytes) => file.fetch(offsetBytes, lengthBytes));
   const mount = new Mounted({ cache: { read } });
-  const permit = vi.fn();
+  const permit = vi.fn<() => void>();
   mount.vfs.permits.taker = { wants: () => true, permit, revoke: () => undefined };
   const { handle, file } = await stored(mount);
   const { atime } = await mount.attributes(file.ino);
