@@ -1,5 +1,6 @@
-/** Needs root, FUSE and the history of the repository. A mount of 0.2.0 beside a discard. */
-import { mkdir, open, readdir, writeFile } from "node:fs/promises";
+/** Needs root, FUSE and the history of the repository. Old mounts on what is new to them. */
+import { randomBytes } from "node:crypto";
+import { mkdir, open, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { run, whyNoMounts, withNodes } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -39,5 +40,24 @@ test.skipIf(why !== null)("find, du, cp and rm on a mount of 0.2.0 see no loop a
     await must("find", mnt, "-mindepth", "1", "!", "-name", ".cfs-draft-*", "-delete");
     expect(await readdir(mnt)).toEqual([".cfs-draft-discard-0"]);
     await cluster.cfsMust(["fsck", "--server", server]);
+  });
+});
+
+test.skipIf(why !== null)("a mount of 0.3.0 reads and changes a stream, and sees no damage in it", { timeout: buildMs }, async () => {
+  const release = await builtRelease("83892ea5");
+  await withNodes({ serverFlags: ["--shards", "4", "--no-index"] }, async (cluster) => {
+    const [mnt, log, content] = [join(cluster.base, "old"), join(cluster.base, "old.log"), randomBytes(120 << 20)];
+    const old = (...words: string[]) => run(release, words, { env: cluster.environment, timeoutMs: 60_000 });
+    const path = join((await cluster.mount("new")).path, "file");
+    await writeFile(path, content, { flush: true });
+    await using stack = new AsyncDisposableStack();
+    await mkdir(mnt);
+    stack.defer(async () => void (await old("umount", mnt)));
+    expect(await old("mount", "--log", log, "--server", cluster.nodes[0]?.address ?? "", mnt)).toMatchObject({ code: 0 });
+    await using file = await open(join(mnt, "file"), "r+");
+    expect((await file.readFile()).equals(content)).toBe(true);
+    await file.write(content.fill("old", 80 << 20, 83 << 20), 80 << 20, 3 << 20, 80 << 20);
+    expect((await readFile(path)).equals(content)).toBe(true);
+    expect(await readFile(log, "utf8")).not.toContain("fragments of");
   });
 });

@@ -80,4 +80,4 @@ export { driveTextReader } from "./encryption/drive-text.ts";
 export type { KeySource } from "./encryption/master-keys.ts";
 export { autoCode, isSameCode, Targets } from "./segment/targets.ts";
 export type { ClassedDrive, Target, Wish } from "./segment/targets.ts";
-export { blocksMax as fragmentBlocksMax } from "./segment/fragment-format.ts";
+export { blocksMax as fragmentBlocksMax, earlierBlocksMax as earlierFragmentBlocksMax } from "./segment/fragment-format.ts";

@@ -18,8 +18,8 @@ pub const HEADER_BYTES: usize = 4096;
 pub const BLOCK_BYTES: usize = 4096;
 /// Where the block CRCs begin in the page.
 pub const CRCS_OFFSET: usize = 128;
-/// Blocks of the longest fragment (2.5 MiB): a segment of 2 MiB with its padding and its table, when k is 1.
-pub const BLOCKS_MAX: usize = 640;
+/// Blocks of the longest fragment (3.9 MiB): the page has room for so many checksums.
+pub const BLOCKS_MAX: usize = 991;
 const MAGIC: &[u8; 4] = b"CFSF";
 const VERSION: u16 = 1;
 const MATRIX_CAUCHY: u8 = 1;

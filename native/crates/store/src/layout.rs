@@ -12,6 +12,8 @@ use cfs_reduce::CHUNK_MIN_BYTES;
 
 /// Raw bytes of one segment, for each of its data fragments.
 pub const SEGMENT_RAW_MAX_BYTES: usize = 2 << 20;
+/// The same without hashes, as a mount packs a stream. Releases before 0.4.0 cannot read so much.
+pub const STREAM_RAW_MAX_BYTES: usize = 7 << 19;
 /// Pieces of one segment: keeps the table below a tenth of it. Smaller writes than 2 KiB belong in the next segment.
 pub const PIECES_MAX: usize = 1024;
 pub const ORIGIN_MAX_BYTES: usize = 64;
@@ -54,7 +56,9 @@ mod tests {
     #[test]
     fn the_longest_segment_fits_one_fragment() {
         let longest = segment_bytes_max(SEGMENT_RAW_MAX_BYTES, PIECES_MAX, PIECES_MAX * ORIGIN_MAX_BYTES);
-        assert!(fragment_bytes(longest, 1) <= BLOCKS_MAX * BLOCK_BYTES, "{longest}");
+        assert!(fragment_bytes(longest, 1) <= 640 * BLOCK_BYTES, "each release reads {longest} bytes");
+        let longest = segment_bytes_max(STREAM_RAW_MAX_BYTES, 128, 128 * ORIGIN_MAX_BYTES);
+        assert!(fragment_bytes(longest, 1) <= BLOCKS_MAX * BLOCK_BYTES, "a stream has {longest} bytes");
         const { assert!(crate::header::CRCS_OFFSET + 4 * BLOCKS_MAX + 4 <= crate::header::HEADER_BYTES) };
     }
 

@@ -7,7 +7,9 @@
 
 use crate::error::Error;
 use crate::header::{BLOCK_BYTES, FragmentHeader, HEADER_BYTES};
-use crate::layout::{Class, ORIGIN_MAX_BYTES, PIECES_MAX, SEGMENT_RAW_MAX_BYTES, fragment_bytes, place, segment_bytes_max};
+use crate::layout::{
+    Class, ORIGIN_MAX_BYTES, PIECES_MAX, SEGMENT_RAW_MAX_BYTES, STREAM_RAW_MAX_BYTES, fragment_bytes, place, segment_bytes_max,
+};
 use crate::stripe::{Extent, Fragment, split_fragments, write_payloads};
 use crate::table::{ChunkEntry, NO_HASH, PieceEntry, SegmentTable};
 use cfs_erasure::Code;
@@ -77,7 +79,7 @@ enum Source<'a> {
 impl Packer {
     pub fn pack(&mut self, pieces: &[Piece<'_>], options: &PackOptions, out: &mut [u8]) -> Result<Packed, Error> {
         let code = Code::new(options.data_count, options.parity_count)?;
-        check_pieces(pieces, options.data_count)?;
+        check_pieces(pieces, options)?;
         let Packer { compressor, gathered, compressed } = self;
         gather(pieces, gathered);
         let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed, base: None };
@@ -124,15 +126,18 @@ impl Packer {
         let sums = write_payloads(&code, &extents, &mut fragments)?;
         let packed = Packed { fragment_bytes, segment_bytes, table_bytes: encoded.len(), table };
         write_headers(options, &packed, hash(&encoded), &sums, &mut fragments)?;
-        // Each thread has a packer, and wide segments are rare.
-        if self.compressed.len() > 2 * SEGMENT_RAW_MAX_BYTES {
-            self.compressed = Vec::new();
+        // Each thread has a packer. Wide segments are rare, but a stream needs its memory again at once.
+        let kept_bytes = if options.is_hashed { 2 } else { 4 } * SEGMENT_RAW_MAX_BYTES;
+        for scratch in [&mut self.compressed, &mut self.gathered] {
+            if scratch.len() > kept_bytes {
+                *scratch = Vec::new();
+            }
         }
         Ok(packed)
     }
 }
 
-fn check_pieces(pieces: &[Piece<'_>], data_count: usize) -> Result<(), Error> {
+fn check_pieces(pieces: &[Piece<'_>], options: &PackOptions) -> Result<(), Error> {
     if pieces.is_empty() || pieces.len() > PIECES_MAX {
         return Err(Error::Invalid(format!("{} pieces in a segment; 1 to {PIECES_MAX} fit", pieces.len())));
     }
@@ -148,8 +153,9 @@ fn check_pieces(pieces: &[Piece<'_>], data_count: usize) -> Result<(), Error> {
             )));
         }
     }
-    if total > data_count * SEGMENT_RAW_MAX_BYTES {
-        return Err(Error::Invalid(format!("{total} bytes in a segment of {data_count} times {SEGMENT_RAW_MAX_BYTES}")));
+    let share_bytes = if options.is_hashed { SEGMENT_RAW_MAX_BYTES } else { STREAM_RAW_MAX_BYTES };
+    if total > options.data_count * share_bytes {
+        return Err(Error::Invalid(format!("{total} bytes in a segment of {} times {share_bytes}", options.data_count)));
     }
     Ok(())
 }

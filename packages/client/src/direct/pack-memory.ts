@@ -8,8 +8,8 @@
 import { hugeMemory } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
 
-/** Holds 2 MiB of a file as 4+2, 2+1 or 3+2. */
-const slotBytes = 3_712 << 10;
+/** Holds 2 MiB of a file as 4+2, 2+1 or 3+2. Six hold a segment of a stream in 4+2. */
+const slotBytes = 3_840 << 10;
 /** Three batches of eight segments can be under way. */
 const slotCount = 24;
 const free = -1;

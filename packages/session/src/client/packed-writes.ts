@@ -54,7 +54,7 @@ export interface Packable {
 
 /** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
 const batchGroups = 8;
-/** Two segments of a stream in 4+2. */
+/** A segment of a stream in 4+2. */
 const batchBytes = 14 << 20;
 const batchesMax = 4;
 /** A stream that has added nothing for so long has paused. */

@@ -31,6 +31,8 @@ export interface PlanRequest {
   readonly stride?: PlanStride;
   /** The mount may read this file, but not every other one. */
   readonly isRestricted?: boolean;
+  /** The mount is older than 0.4.0, and cannot read the long fragments of streams. */
+  readonly isEarlier?: boolean;
 }
 
 export type Request =
@@ -49,7 +51,7 @@ export type Request =
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
   | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string }
   | { readonly kind: "read"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
-  /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
+  /** Where a range is stored (plan-format.ts). The server sets the flags itself. */
   | (PlanRequest & { readonly kind: "plan" })
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
   /** The server itself sets which paths it may give: public ones, or `only` this one (bytes). */

@@ -55,6 +55,8 @@ export interface LinkOwner {
 /** What the commands and the requests of a connection share after its welcome. */
 export interface OpenLink extends Pick<CommandQueueEvents, "onRejected"> {
   readonly clientId: ClientId;
+  /** The mount is older than 0.4.0. */
+  readonly isEarlier: boolean;
   readonly wire: LinkWire;
   readonly rules: LinkRules;
   readonly traces: LinkTraces;

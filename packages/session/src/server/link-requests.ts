@@ -68,7 +68,7 @@ export class LinkRequests {
     if (this.#link.wire.isEnded) return;
     let isAnswered = false;
     this.#link.load.count(request.kind === "read" ? request.lengthBytes : 0, 0);
-    const allowed = this.#link.rules.allowed(request);
+    const allowed = this.#link.rules.allowed(request.kind === "plan" ? { ...request, isEarlier: this.#link.isEarlier } : request);
     if (allowed instanceof CfsError) return this.#fail(id, allowed);
     let hasWaited = false;
     const cancel = this.#handler.answer(allowed, this.#link.clientId, (reply, parts, release) => {

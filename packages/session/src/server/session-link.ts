@@ -295,9 +295,10 @@ export class SessionLink {
     if (servers.length > 1 && this.#parts.others.isCoordinator) this.tellServers(servers, coordinator);
   }
 
-  #open({ clientId, durableSeq }: Hello): Welcomed {
+  #open({ clientId, durableSeq, sharesWork }: Hello): Welcomed {
     const link: OpenLink = {
       clientId,
+      isEarlier: sharesWork !== true,
       wire: this.#wire,
       rules: this.#rules,
       traces: this.#traces,

@@ -18,8 +18,10 @@ import type { ClusterId, SegmentId } from "@cfs/core";
 export const headerBytes = 4096;
 export const blockBytes = 4096;
 export const crcsOffset = 128;
-/** Blocks of the longest fragment, 2.5 MiB: a whole segment with padding and table, when k is 1. */
-export const blocksMax = 640;
+/** Blocks of the longest fragment, 3.9 MiB: the page has room for so many checksums. */
+export const blocksMax = 991;
+/** Releases before 0.4.0 take the header of a longer fragment for damage. */
+export const earlierBlocksMax = 640;
 export const dataCountMax = 32;
 export const parityCountMax = 8;
 

@@ -9,8 +9,9 @@ import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
 import { blockBytes } from "./fragment-source.ts";
 import type { FragmentSource, ReadSegment } from "./fragment-source.ts";
 
-/** The headers of so many segments take about 10 MiB and cover 8 GiB of data. */
 const segmentsMax = 4_096;
+/** They cover 12 GiB of fragments. Large segments reach this limit first. */
+const checksumBytesMax = 12 << 20;
 
 export class FragmentHeaders<Segment extends ReadSegment> {
   readonly #source: FragmentSource<Segment>;
@@ -18,6 +19,7 @@ export class FragmentHeaders<Segment extends ReadSegment> {
   readonly #clusterId: string;
   /** By segment, then by index. Segment numbers use 52 bits, so one number cannot hold both. */
   readonly #known = new Map<number, (FragmentHeader | undefined)[]>();
+  #checksumBytes = 0;
   /** By place. */
   readonly #loading = new Map<unknown, Promise<FragmentHeader>>();
 
@@ -75,7 +77,12 @@ export class FragmentHeaders<Segment extends ReadSegment> {
 
   async #load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
     const header = await this.#read(segment, index, true, coming);
-    if (this.#known.size >= segmentsMax) this.#known.delete(this.#known.keys().next().value as number);
+    this.forget(segment, index);
+    for (const id of this.#known.keys()) {
+      if (this.#known.size < segmentsMax && this.#checksumBytes < checksumBytesMax) break;
+      this.forgetAll({ id });
+    }
+    this.#checksumBytes += header.checksums.length;
     const headers = this.#known.get(segment.id) ?? [];
     headers[index] = header;
     this.#known.set(segment.id, headers);
@@ -100,10 +107,12 @@ export class FragmentHeaders<Segment extends ReadSegment> {
 
   forget(segment: Segment, index: number): void {
     const headers = this.#known.get(segment.id);
+    this.#checksumBytes -= headers?.[index]?.checksums.length ?? 0;
     if (headers !== undefined) headers[index] = undefined;
   }
 
-  forgetAll(segment: Segment): void {
-    this.#known.delete(segment.id);
+  forgetAll({ id }: Pick<ReadSegment, "id">): void {
+    for (const header of this.#known.get(id) ?? []) this.#checksumBytes -= header?.checksums.length ?? 0;
+    this.#known.delete(id);
   }
 }

@@ -4,8 +4,9 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
+import { rulesWithStreams } from "@cfs/namespace";
 import { blake3, crc32c, fragmentBlockBytes } from "@cfs/native";
-import { decodeOrigin, decodeSegmentTable, fragmentBlocksMax, nativeCodec } from "@cfs/storage";
+import { decodeOrigin, decodeSegmentTable, earlierFragmentBlocksMax, fragmentBlocksMax, nativeCodec } from "@cfs/storage";
 import type { TierContext } from "../tier-context.ts";
 
 export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint8Array): Promise<void> {
@@ -24,8 +25,9 @@ export async function storeAgain(tier: TierContext, id: SegmentId, payload: Uint
   const target = goals.of(segment, files).target ?? goals.fresh(files);
   const { k, m, hasOwnCode } = target;
   const fragmentBytes = Math.ceil(payload.length / k / fragmentBlockBytes) * fragmentBlockBytes;
+  const blocksMax = (tier.engine.shards.map?.rulesVersion ?? 1) >= rulesWithStreams ? fragmentBlocksMax : earlierFragmentBlocksMax;
   // A wide segment can be too large for the code of a smaller cluster, and becomes several.
-  if (fragmentBytes > fragmentBlocksMax * fragmentBlockBytes) return void (await work.compactor.compact([segment]));
+  if (fragmentBytes > blocksMax * fragmentBlockBytes) return void (await work.compactor.compact([segment]));
   const shape = { generation: segment.generation + 1, k, m, fragmentBytes, ...(hasOwnCode && { hasOwnCode }) };
   const table = { segmentBytes: payload.length, tableBytes, tableHash: blake3(payload.subarray(-tableBytes)) };
   const header = { ...shape, ...table, clusterId: tier.host.clusterId, segment: id, index: 0, checksums: new Uint8Array(0) };

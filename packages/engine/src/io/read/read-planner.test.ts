@@ -1,6 +1,6 @@
 /** Which segments a read plan opens to a mount. */
 import type { InodeNumber } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { ReadPlanner } from "./read-planner.ts";
 
@@ -33,4 +33,18 @@ test("it gets the segments of several writers of one file, which reach far", asy
       .reduce((sum, piece) => sum + (piece.kind === "server" ? 0 : piece.lengthBytes), 0);
   await bed.punch(ino, 70 * lengthBytes, 10);
   expect([bytesOf(false), bytesOf(true)]).toEqual([2 * lengthBytes, 0]);
+});
+
+test("a mount before 0.4.0 gets no segment whose fragments are too long for it", async () => {
+  await using bed = await EngineBed.start();
+  const { shards, segments: store } = bed.engine;
+  const planner = new ReadPlanner({ shards, store, tickets: { issue: () => Buffer.from("ticket") }, addressOf: () => "node:1" });
+  const range = { ino: await bed.create(), offsetBytes: 0, lengthBytes: 900_000 };
+  await bed.write(range);
+  const [segment] = await bed.segments();
+  const kindOf = (blockCount: number, isEarlier: boolean) => {
+    using _long = vi.spyOn(shards, "segment").mockReturnValue({ ...segment, fragmentBytes: blockCount * 4096 });
+    return planner.plan({ ...range, isEarlier })[0].kind;
+  };
+  expect([kindOf(640, true), kindOf(641, true), kindOf(641, false)]).toEqual(["plain", "server", "plain"]);
 });

@@ -12,7 +12,7 @@ import { locate } from "@cfs/namespace";
 import type { ExtentSource, FragmentPlace, Segment } from "@cfs/namespace";
 import type { PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
 import type { PlanRequest } from "@cfs/session/server";
-import { fragmentBlockBytes, isDelta } from "@cfs/storage";
+import { earlierFragmentBlocksMax, fragmentBlockBytes, isDelta } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
@@ -43,7 +43,7 @@ export class ReadPlanner {
     this.#parts = parts;
   }
 
-  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted, stride }: PlanRequest): PlanPiece[] {
+  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted, isEarlier, stride }: PlanRequest): PlanPiece[] {
     const { shards } = this.#parts;
     const { state } = shards.ofInode(ino);
     const inode = state.inode(ino);
@@ -69,7 +69,8 @@ export class ReadPlanner {
     const planned = new Map<SegmentId, PlannedSegment | null>();
     const open = (record: Segment): PlannedSegment | null => {
       if (!planned.has(record.id) && planned.size < segmentsMax) {
-        const isAllowed = !isRestricted || isOnlyOfFile(record);
+        const isReadable = !isEarlier || record.fragmentBytes <= earlierFragmentBlocksMax * fragmentBlockBytes;
+        const isAllowed = isReadable && (!isRestricted || isOnlyOfFile(record));
         planned.set(record.id, isAllowed ? this.#segment(record) : null);
       }
       return planned.get(record.id) ?? null;

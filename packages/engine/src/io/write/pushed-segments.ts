@@ -30,8 +30,8 @@ export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | 
 const secretBytes = 16;
 /** A mount sends at most so many bytes for each byte of a file. That allows 4+3, and not 2+2. */
 const growthMax = 1.75;
-/** With its header, gaps and table, such a fragment fits a buffer of 2 MiB. */
-const streamFragmentBytes = 1.75 * (1 << 20);
+/** With its header, gaps and table, such a fragment fits a buffer of 4 MiB. */
+const streamFragmentBytes = 3.5 * (1 << 20);
 /** Full drives free the garbage of a segment only if their reserves can take a copy of it. */
 const streamReserveBytesMin = 128 << 20;
 

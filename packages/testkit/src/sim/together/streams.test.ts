@@ -51,24 +51,21 @@ async function stream(options: WaitBedOptions, places: readonly number[], blockA
 const text = Buffer.alloc(mebibyte, "a line of text\n");
 
 test.each([
-  { serverCount: 6, code: "4+2", segmentsMax: 150, roundTripsMax: 40 },
-  { serverCount: 11, code: "8+2", segmentsMax: 80, roundTripsMax: 41 },
-])(
-  "a GiB on $serverCount servers makes at most $segmentsMax segments of $code",
-  async ({ serverCount, code, segmentsMax, roundTripsMax }) => {
-    const { waits, segments } = await stream({ serverCount }, inOrder(1024), () => text);
-    expect(segments.length).toBeLessThanOrEqual(segmentsMax);
-    expect(waits.roundTrips).toBeLessThanOrEqual(roundTripsMax);
-    // The ends of a stream can have the code of new data.
-    expect(segments.filter(({ k, m }) => `${k}+${m}` !== code).length).toBeLessThanOrEqual(4);
-  },
-);
+  { serverCount: 6, code: "4+2" },
+  { serverCount: 11, code: "8+2" },
+])("a GiB on $serverCount servers makes at most 80 segments of $code, and 40 round trips", async ({ serverCount, code }) => {
+  const { waits, segments } = await stream({ serverCount }, inOrder(1024), () => text);
+  expect(segments.length).toBeLessThanOrEqual(80);
+  expect(waits.roundTrips).toBeLessThanOrEqual(40);
+  // The ends of a stream can have the code of new data.
+  expect(segments.filter(({ k, m }) => `${k}+${m}` !== code).length).toBeLessThanOrEqual(4);
+});
 
-test("another mount reads large segments, and their fragments fit buffers of 2 MiB", async () => {
+test("another mount reads large segments, and their fragments fit buffers of 4 MiB", async () => {
   const content = randomBytes(32 * mebibyte);
   const { bed, segments, sizes } = await stream({}, inOrder(32), (place) => content.subarray(place * mebibyte, (place + 1) * mebibyte));
-  expect(Math.max(...sizes)).toBe(7 * mebibyte);
-  expect(Math.max(...segments.map(({ fragmentBytes }) => fragmentBytes + 4096))).toBeLessThanOrEqual(2 * mebibyte);
+  expect(Math.max(...sizes)).toBe(14 * mebibyte);
+  expect(Math.max(...segments.map(({ fragmentBytes }) => fragmentBytes + 4096))).toBeLessThanOrEqual(4 * mebibyte);
   expect((await bed.run(() => bed.kernel(1).readFile("file"))).equals(content)).toBe(true);
 });
 
