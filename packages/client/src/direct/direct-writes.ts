@@ -11,7 +11,7 @@ import type { packSegment } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
 import { allottedBytesMax, groupThresholds } from "@cfs/session";
 import type { Allotment, GroupThresholds } from "@cfs/session";
-import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
+import type { OutgoingSegment, SegmentPiece, SegmentSender, SentSegment, SessionClient } from "@cfs/session/client";
 import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
 import type { BlockLink } from "./block-link.ts";
 import { BlockLinks } from "./block-links.ts";
@@ -85,7 +85,7 @@ export class DirectWrites implements SegmentSender {
     return (lengthBytes >= this.#writeBytesMin || isShared === true) && this.#parts.remote.hasOthers && !this.#isResting;
   }
 
-  send(segments: readonly Pieces[], signal: AbortSignal): Promise<(string | null)[]> {
+  send(segments: readonly OutgoingSegment[], signal: AbortSignal): Promise<SentSegment[]> {
     const attempt = async <Result>(step: () => Promise<Result>): Promise<Result | null> => {
       try {
         return signal.aborted || this.#isResting ? null : await step();
@@ -94,17 +94,18 @@ export class DirectWrites implements SegmentSender {
         return null;
       }
     };
-    return this.#budget.run(bytesOf(segments.flat()), async () => {
-      const allotments = await Promise.all(segments.map((pieces) => attempt(() => this.#allotments.take(pieces, signal))));
-      const waiting: { readonly pieces: Pieces; readonly packed: Packed | null }[] = [];
-      const stored: Promise<string | null>[] = [];
-      for (const [at, pieces] of segments.entries()) {
+    return this.#budget.run(bytesOf(segments.flatMap(({ pieces }) => pieces)), async () => {
+      const allotments = await Promise.all(segments.map(({ pieces }) => attempt(() => this.#allotments.take(pieces, signal))));
+      const waiting: { readonly segment: OutgoingSegment; readonly packed: Packed | null }[] = [];
+      const stored: Promise<SentSegment>[] = [];
+      for (const [at, segment] of segments.entries()) {
+        const { pieces } = segment;
         const allotment = allotments[at] ?? null;
-        waiting.push({ pieces, packed: allotment && (await attempt(() => this.#pack(pieces, allotment))) });
+        waiting.push({ segment, packed: allotment && (await attempt(() => this.#pack(pieces, allotment))) });
         // Small segments leave together, so that each node wakes once.
         if (at + 1 < segments.length && bytesOf(pieces) <= allottedBytesMax) continue;
         const pushed = waiting.splice(0).map((one) => ({ ...one, token: one.packed && this.#push(one.packed, signal) }));
-        stored.push(...pushed.map(async ({ token, pieces: own }) => (token === null ? null : attempt(() => this.#store(own, token)))));
+        stored.push(...pushed.map(async ({ token, segment: own }) => (token === null ? null : attempt(() => this.#store(own, token)))));
       }
       return Promise.all(stored);
     });
@@ -131,10 +132,11 @@ export class DirectWrites implements SegmentSender {
     return token;
   }
 
-  async #store(pieces: Pieces, token: string): Promise<string> {
-    await this.#parts.remote.storeAllotted(inodeOf(pieces), token);
+  async #store({ pieces, joined }: OutgoingSegment, token: string): Promise<SentSegment> {
+    const { remote } = this.#parts;
+    const isTaken = await remote.storeAllotted(inodeOf(pieces), token, remote.takesStreams ? joined : undefined);
     this.writtenBytes += bytesOf(pieces);
-    return token;
+    return isTaken || token;
   }
 
   #rest({ message: reason }: CfsError): void {

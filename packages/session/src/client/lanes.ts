@@ -252,12 +252,13 @@ export class Lanes {
     }
     this.#isHolding = item.flushId === this.#holdId;
     if (command === undefined) return lane.writes.pass(frame, false);
+    const afterSeq = lane.sentSeq;
     lane.sentSeq = command.seq;
     lane.underWay.push(item);
     this.#noteUses(lane, command);
     // Packing needs requests, which wait for the claim, which waits for this command.
     if (packable === null || state !== "claimed") lane.writes.pass(frame, true);
-    else lane.writes.add(command.seq, frame, packable);
+    else lane.writes.add(command.seq, frame, packable, afterSeq);
   }
 
   /** Takes back what the lane had under way. Its shards have no lane until `route`. */

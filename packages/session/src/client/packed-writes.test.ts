@@ -8,7 +8,7 @@ import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
 import { Lane } from "./lane.ts";
 import { FixedLanes } from "../earlier/fixed-lanes.ts";
-import type { SegmentSender } from "./packed-writes.ts";
+import type { SegmentSender, SentSegment } from "./packed-writes.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
 const frameOf = (seq: number): Frame => ({ head: Uint8Array.of(seq), payload: [] });
@@ -20,14 +20,19 @@ function bed() {
     sent.push(message?.type === "packed" ? `${message.token}:${message.writes.map(({ seq }) => seq).join()}` : `${head[0]}`);
   };
   const lane = new Lane({ clock, logger: silentLogger }, { send, flush: () => undefined, queuedBytes: 0 } as unknown as Connection);
-  const batches: ((tokens: (string | null)[]) => void)[] = [];
+  const batches: ((tokens: SentSegment[]) => void)[] = [];
+  const joinedAfter: (number | undefined)[] = [];
   const sender: SegmentSender = {
     groupBytesMin: 512 << 10,
     takes: () => true,
-    send: () => new Promise((resolve) => void batches.push(resolve)),
+    send: (segments) => {
+      joinedAfter.push(...segments.map(({ joined }) => joined?.afterSeq));
+      return new Promise((resolve) => void batches.push(resolve));
+    },
   };
   return {
     lane,
+    joinedAfter,
     clock,
     write: (seq: number, shard = 0, lengthBytes = 1 << 20): void => {
       const command: Write = {
@@ -38,10 +43,10 @@ function bed() {
         source: { kind: "payload" },
         ...flags,
       };
-      lane.writes.add(seq, frameOf(seq), { sender, command, shardCount: 2 });
+      lane.writes.add(seq, frameOf(seq), { sender, command, shardCount: 2 }, seq - 1);
     },
     /** Returns what has left since the last call. */
-    end: async (batch: number, ...tokens: (string | null)[]): Promise<string[]> => {
+    end: async (batch: number, ...tokens: SentSegment[]): Promise<string[]> => {
       batches[batch]?.(tokens);
       await turn();
       return sent.splice(0);
@@ -77,4 +82,15 @@ test("no order of a batch leaves before the others", () => {
   const [lanes, flush] = [new FixedLanes(lane, [], { servers: [0] }), vi.spyOn(lane.connection, "flush")];
   for (let id = 1; id <= 8; id++) lanes.request(id, { kind: "store", ino: inodeNumber(1, 0), token: "a" });
   expect(flush).not.toHaveBeenCalled();
+});
+
+test("writes join their store unless another frame waits before them, and then do not leave again", async () => {
+  const { lane, write, end, joinedAfter } = bed();
+  for (const seq of [1, 2, 3, 4]) write(seq);
+  lane.writes.pass(frameOf(99), false);
+  write(5);
+  lane.writes.hurry();
+  expect(joinedAfter).toEqual([0, 2, undefined]);
+  expect(await end(0, true)).toEqual([]);
+  expect(await end(1, true, "c")).toEqual(["99", "c:5"]);
 });

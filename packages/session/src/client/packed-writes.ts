@@ -1,8 +1,9 @@
 /**
  * Collects the large writes of one lane into groups, which the mount stores as segments itself.
  *
- * A group leaves as one frame without payload when its segment is stored. If that fails, its writes
- * leave as they are. Invariant: all frames leave in the order in which they came.
+ * The writes of a group leave without payload: with the request to store its segment, or as one
+ * frame after it. If the store fails, they leave as they are.
+ * Invariant: the server takes all frames and writes in the order in which they came.
  */
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
 import type { InodeNumber, Span } from "@cfs/core";
@@ -11,13 +12,22 @@ import type { Write } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
 import { allottedBytesMax } from "../format/allotment-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
-import type { NumberedWrite } from "../format/allotment-format.ts";
+import type { JoinedWrites, NumberedWrite } from "../format/allotment-format.ts";
 import type { SegmentPiece } from "../server/ports.ts";
 import { WriteGroup } from "../write-group.ts";
 import { lazyMs } from "./outgoing-frames.ts";
 import type { OutgoingFrames, OutgoingFramesParts } from "./outgoing-frames.ts";
 import { tracedFrame } from "./unsettled-commands.ts";
 import type { TracedFrame } from "./unsettled-commands.ts";
+
+export interface OutgoingSegment {
+  readonly pieces: readonly SegmentPiece[];
+  /** Missing: its writes have to wait for other frames. */
+  readonly joined?: JoinedWrites;
+}
+
+/** The token of a stored segment. True: the server has its writes too. Null: it has neither. */
+export type SentSegment = string | true | null;
 
 /** Packs segments and brings their fragments to the nodes. */
 export interface SegmentSender {
@@ -27,21 +37,20 @@ export interface SegmentSender {
   takes(write: Pick<Write, "lengthBytes" | "isShared">): boolean;
   /** How large the segments of a stream into the file may be. 0: as large as others. */
   streamBytesOf?(ino: InodeNumber): number;
-  /**
-   * Stores segments of one serving node. Resolves with the token of each, or null for one that has
-   * failed. `signal`: the connection has ended.
-   */
-  send(segments: readonly (readonly SegmentPiece[])[], signal: AbortSignal): Promise<readonly (string | null)[]>;
+  /** Stores segments of one serving node. `signal`: the connection has ended. */
+  send(segments: readonly OutgoingSegment[], signal: AbortSignal): Promise<readonly SentSegment[]>;
 }
 
 class Group extends WriteGroup<NumberedWrite & { readonly frame: TracedFrame }> {
   readonly sender: SegmentSender;
+  readonly afterSeq: number;
   /** What leaves for the group; null until that is known. */
   frames: readonly Frame[] | null = null;
 
-  constructor(shard: number, sender: SegmentSender) {
+  constructor(shard: number, sender: SegmentSender, afterSeq: number) {
     super(shard, sender.groupBytesMin, allottedBytesMax, (ino) => sender.streamBytesOf?.(ino) ?? 0);
     this.sender = sender;
+    this.afterSeq = afterSeq;
   }
 }
 
@@ -94,12 +103,13 @@ export class PackedWrites {
     else this.#out.send(frame);
   }
 
-  add(seq: number, frame: Frame, { sender, command, shardCount }: Packable): void {
+  /** `afterSeq`: the command before this one on the lane. */
+  add(seq: number, frame: Frame, { sender, command, shardCount }: Packable, afterSeq: number): void {
     if (command.lengthBytes > allottedBytesMax) return this.pass(frame, true);
     const shard = shardOf(command.ino, shardCount);
     if (this.#open?.takes(shard, command.lengthBytes, command) === false) this.#seal();
     if (this.#open === null) {
-      this.#open = new Group(shard, sender);
+      this.#open = new Group(shard, sender, afterSeq);
       this.#queue.push(this.#open);
       this.#cancelWait = this.#parts.clock.after(command.isShared === true ? sharedLazyMs : lazyMs, () => this.#endWait());
     }
@@ -162,14 +172,29 @@ export class PackedWrites {
   async #store(batch: readonly Group[]): Promise<void> {
     this.#runningCount++;
     const tokens = await withinSpan(batch.map(spanOf).find(Boolean) ?? null, () =>
-      (batch[0] as Group).sender.send(batch.map(piecesOf), this.#stop.signal),
+      (batch[0] as Group).sender.send(
+        batch.map((group) => this.#outgoing(group)),
+        this.#stop.signal,
+      ),
     );
     for (const [at, group] of batch.entries()) {
       const token = tokens[at] ?? null;
-      group.frames = token === null ? group.writes.map(({ frame }) => frame) : [packedFrame(group, token)];
+      if (token === true) group.frames = [];
+      else group.frames = token === null ? group.writes.map(({ frame }) => frame) : [packedFrame(group, token)];
     }
     this.#runningCount--;
     this.#advance(false);
+  }
+
+  /** The server can tell whether a command is missing before the writes, but no other frame. */
+  #outgoing(group: Group): OutgoingSegment {
+    const pieces = piecesOf(group);
+    for (const earlier of this.#queue) {
+      if (earlier === group) break;
+      if (!(earlier instanceof Group)) return { pieces };
+    }
+    // A trace needs a frame of its own.
+    return spanOf(group) === undefined ? { pieces, joined: { afterSeq: group.afterSeq, writes: group.writes } } : { pieces };
   }
 
   /** The connection has ended. The session sends the writes again, with their payloads. */

@@ -15,7 +15,7 @@ import type {
   WatchQuery,
 } from "@cfs/namespace";
 import { allottedBytesMax, decodeAllotment } from "../format/allotment-format.ts";
-import type { Allotment } from "../format/allotment-format.ts";
+import type { Allotment, JoinedWrites } from "../format/allotment-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
 import type { PlanPiece, PlanStride } from "../format/plan-format.ts";
@@ -174,8 +174,9 @@ export abstract class SessionQueries {
     return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes })).body, lengthBytes > allottedBytesMax);
   }
 
-  async storeAllotted(ino: InodeNumber, token: string): Promise<void> {
-    await this.ask({ kind: "store", ino, token });
+  /** True: the server has also taken the writes. */
+  async storeAllotted(ino: InodeNumber, token: string, joined?: JoinedWrites): Promise<boolean> {
+    return (await this.ask({ kind: "store", ino, token, joined })).body.length > 0;
   }
 
   async seek(ino: InodeNumber, offsetBytes: number, whence: number): Promise<number> {

@@ -2,7 +2,9 @@
  * An allotment permits a mount to pack one segment (docs/internals/direct-writes.md).
  *
  *   allotment   | token | segment v | k v | m v | k+m addresses | bytes v, if open |     v = varint
- *   packed      | token | count v | for each write: seq v, length v, command |
+ *   packed      | token | writes |
+ *   store       | inode v | token | if it has writes: seq before them v, writes |
+ *   writes      | count v | for each: seq v, length v, command |
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
@@ -29,10 +31,25 @@ export interface Allotment {
 }
 
 /** `ino` is any file of the shard of the segment. */
-export type AllotmentRequest =
-  | { readonly kind: "allot"; readonly ino: InodeNumber; readonly lengthBytes: number }
-  /** The mount has pushed the fragments. The reply comes when all are stored and checked. */
-  | { readonly kind: "store"; readonly ino: InodeNumber; readonly token: string };
+export type AllotmentRequest = { readonly kind: "allot"; readonly ino: InodeNumber; readonly lengthBytes: number } | StoreRequest;
+
+/**
+ * The mount has pushed the fragments. The reply comes when all are stored and checked. Its body is
+ * empty unless the server has taken the writes. Then no `packed` follows.
+ */
+export interface StoreRequest {
+  readonly kind: "store";
+  readonly ino: InodeNumber;
+  readonly token: string;
+  readonly joined?: JoinedWrites | undefined;
+}
+
+/** The writes of a segment that is not stored yet. Rules version 11. */
+export interface JoinedWrites {
+  /** The command that comes before them on this connection. */
+  readonly afterSeq: number;
+  readonly writes: readonly NumberedWrite[];
+}
 
 export interface NumberedWrite {
   readonly seq: number;
@@ -65,7 +82,30 @@ export function decodeAllotment(body: Uint8Array, isOpen: boolean): Allotment {
 }
 
 export function writePacked(writer: ByteWriter, { token, writes }: PackedMessage): ByteWriter {
-  writer.latin1(token).varint(writes.length);
+  return writeWrites(writer.latin1(token), writes);
+}
+
+export function readPacked(reader: ByteReader): PackedMessage {
+  return { type: "packed", token: reader.latin1(), writes: readWrites(reader) };
+}
+
+export function writeStore(writer: ByteWriter, { ino, token, joined }: StoreRequest): void {
+  writer.varint(ino).latin1(token);
+  if (joined !== undefined) writeWrites(writer.varint(joined.afterSeq), joined.writes);
+}
+
+export function readStore(reader: ByteReader): StoreRequest {
+  const request = { kind: "store", ino: reader.varint() as InodeNumber, token: reader.latin1() } as const;
+  if (reader.remaining === 0) return request;
+  const joined = { afterSeq: reader.varint(), writes: readWrites(reader) };
+  // So no stores wait for each other in a circle.
+  if (joined.writes.some(({ seq }) => seq <= joined.afterSeq))
+    throw new CfsError("CORRUPT", `the writes of a segment do not follow command ${joined.afterSeq}`);
+  return { ...request, joined };
+}
+
+function writeWrites(writer: ByteWriter, writes: readonly NumberedWrite[]): ByteWriter {
+  writer.varint(writes.length);
   for (const { seq, command } of writes) {
     writeCommand(shared.begin(), command);
     writer.varint(seq).bytes(shared.lend());
@@ -73,14 +113,13 @@ export function writePacked(writer: ByteWriter, { token, writes }: PackedMessage
   return writer;
 }
 
-export function readPacked(reader: ByteReader): PackedMessage {
-  const [token, count] = [reader.latin1(), reader.varint()];
+function readWrites(reader: ByteReader): NumberedWrite[] {
+  const count = reader.varint();
   if (count === 0 || count > streamWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${count} writes`);
-  const writes = readList(reader, count, () => {
+  return readList(reader, count, () => {
     const [seq, command] = [reader.varint(), decodeCommand(reader.bytes())];
     if (command.type !== "write" || command.source.kind !== "payload")
       throw new CfsError("CORRUPT", `command ${seq} has no payload to pack`);
     return { seq, command };
   });
-  return { type: "packed", token, writes };
 }

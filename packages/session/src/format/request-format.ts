@@ -3,6 +3,7 @@ import { CfsError, nextNamesMax, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
 import { nameBytesMax, readCut } from "@cfs/namespace";
 import type { StakeRequest, WatchQuery } from "@cfs/namespace";
+import { readStore, writeStore } from "./allotment-format.ts";
 import type { AllotmentRequest } from "./allotment-format.ts";
 import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
 import type { BlockNamesRequest } from "./block-names-format.ts";
@@ -182,8 +183,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.ino).varint(request.lengthBytes);
       break;
     case "store":
-      writer.varint(request.ino).latin1(request.token);
-      break;
+      return writeStore(writer, request);
     case "view":
       encodeRequest(writer.varint(request.cut), request.request);
       break;
@@ -260,7 +260,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "allot":
       return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
     case "store":
-      return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
+      return readStore(reader);
     case "view":
       if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
       return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };

@@ -278,3 +278,24 @@ test("an absent attribute is told from an empty one", () => {
   expect(decodeXattrReply(encodeXattrReply(null))).toBeNull();
   expect(decodeXattrReply(encodeXattrReply(new Uint8Array(0)))?.length).toBe(0);
 });
+
+test("a store comes back with its writes, and damage never gives writes that wait for themselves", () => {
+  const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+  fc.assert(
+    fc.property(ino, fc.nat(100), fc.nat(30), fc.nat(255), (file, afterSeq, at, byte) => {
+      const command = { type: "write", ino: file, offsetBytes: 0, lengthBytes: 9, source: { kind: "payload" }, ...flags } as const;
+      const joined = { afterSeq, writes: [1, 3].map((step) => ({ seq: afterSeq + step, command })) };
+      const message = { type: "request", id: 1, request: { kind: "store", ino: file, token: "a", joined } } as const;
+      const bytes = encodeClientMessage(message);
+      expect(decodeClientMessage(bytes)).toEqual(message);
+      let damaged;
+      try {
+        damaged = (decodeClientMessage(Uint8Array.from(bytes).with(at, byte)) as Partial<typeof message>).request?.joined;
+      } catch (reason) {
+        expect(reason).toMatchObject({ name: "CfsError" });
+      }
+      expect(damaged?.writes.filter(({ seq }) => seq <= damaged.afterSeq) ?? []).toEqual([]);
+    }),
+    { numRuns: 1000 },
+  );
+});

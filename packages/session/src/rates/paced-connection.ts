@@ -12,7 +12,7 @@ import type { Connection, Frame, PayloadPool, PeerIdentity, ReceivedFrame } from
 import { encodePlan } from "../format/plan-format.ts";
 import { decodeServerMessage, encodeServerMessage, sessionVersionWithBacklog } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
-import { decodeClientMessage } from "../format/session-format.ts";
+import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import { backlogOf, isNear, noBacklog, oldMountBacklog } from "./backlog.ts";
 import { costOf, isAnswer, isUnlock } from "./frame-cost.ts";
@@ -142,8 +142,11 @@ export class PacedConnection implements Connection {
     if (message.type === "version" || message.type === "died" || message.type === "cache" || message.type === "front") return false;
     const { scheduler, sharing } = this.#parts;
     const { flow, clientId } = this.#mount;
+    // The writes of a segment must wait and pay as others do. So the mount sends them apart.
+    if (message.type === "request" && message.request.kind === "store" && message.request.joined !== undefined)
+      frame.head = Buffer.from(encodeClientMessage({ ...message, request: { ...message.request, joined: undefined } }));
     this.#held.push(frame);
-    this.#heldBytes += payload.length + head.length + frameBytes;
+    this.#heldBytes += payload.length + frame.head.length + frameBytes;
     const cost = costOf(message, payload.length);
     const bytes = cost.bytes + this.#unpaidBytes(message, cost.bytes);
     scheduler.add(flow, { ...cost, bytes, begin: (done) => this.#begin(message, flow, cost.loadBytes > 0 ? done : null) });

@@ -8,7 +8,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { rulesWithStreams } from "@cfs/namespace";
 import { allottedBytesMax, encodeAllotment, streamBytesMax } from "../format/allotment-format.ts";
-import type { AllotmentRequest, NumberedWrite } from "../format/allotment-format.ts";
+import type { AllotmentRequest, JoinedWrites, NumberedWrite, PackedMessage } from "../format/allotment-format.ts";
 import type { AllottedSegment, MountSegments, PushedSegment } from "./ports.ts";
 import { logOf } from "./shard-logs.ts";
 import { WriteSpace } from "./write-space.ts";
@@ -19,6 +19,9 @@ export interface AllotmentsParts extends WriteSpaceParts {
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+/** Passes the message to the connection, if that is its last command so far. False otherwise. */
+export type TakeAfter = (afterSeq: number, message: PackedMessage) => boolean;
 
 interface Entry {
   readonly ino: InodeNumber;
@@ -39,10 +42,14 @@ export class Allotments {
   readonly #peer: string;
   readonly #space: WriteSpace;
   readonly #entries = new Map<string, Entry>();
+  readonly #takeAfter: TakeAfter;
+  /** Stores with writes that are under way, by the number of their last write. None rejects. */
+  readonly #joining = new Map<number, Promise<unknown>>();
   /** The mount has packed a wrong segment. */
   #fault: CfsError | null = null;
 
-  constructor(parts: AllotmentsParts, peer: string) {
+  constructor(parts: AllotmentsParts, peer: string, takeAfter: TakeAfter) {
+    this.#takeAfter = takeAfter;
     this.#parts = parts;
     this.#peer = peer;
     this.#space = new WriteSpace(parts);
@@ -54,8 +61,22 @@ export class Allotments {
     // Each write needs its own answer then, because fallocate may have reserved space for it.
     if (this.#space.isShort) throw new CfsError("NO_SPACE", "the drives are nearly full");
     if (request.kind === "allot") return this.#allot(request.ino, request.lengthBytes);
-    await this.#store(request.token);
-    return new Uint8Array(0);
+    const { token, joined } = request;
+    const stored = this.#store(token);
+    const isTaken = await (joined === undefined ? stored.then(() => false) : this.#join(token, stored, joined));
+    return isTaken ? Uint8Array.of(1) : new Uint8Array(0);
+  }
+
+  /**
+   * Segments are stored side by side, and their writes are taken in order. Behind a failed store
+   * none are taken, because the mount has to send its payloads first.
+   */
+  #join(token: string, stored: Promise<void>, { afterSeq, writes }: JoinedWrites): Promise<boolean> {
+    const { seq } = writes.at(-1) as NumberedWrite;
+    const taken = stored.then(() => this.#joining.get(afterSeq)).then(() => this.#takeAfter(afterSeq, { type: "packed", token, writes }));
+    const end = (): boolean => this.#joining.delete(seq);
+    this.#joining.set(seq, taken.then(end, end));
+    return taken;
   }
 
   #allot(ino: InodeNumber, wantedBytes: number): Uint8Array {

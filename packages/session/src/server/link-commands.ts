@@ -36,6 +36,10 @@ export class LinkCommands {
     });
   }
 
+  get lastSeq(): number {
+    return this.#lastSeq;
+  }
+
   take(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { rules, clientId } = this.#link;
     mustBeOfClient(command);

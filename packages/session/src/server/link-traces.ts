@@ -26,9 +26,9 @@ export class LinkTraces {
     this.#shards = shards;
   }
 
-  /** To be called first for each frame. */
-  takes(head: Uint8Array): void {
-    this.#context = tracing.tracer === null ? null : traceOf(head);
+  /** To be called first for each frame. Null: a message without a frame of its own. */
+  takes(head: Uint8Array | null): void {
+    this.#context = tracing.tracer === null || head === null ? null : traceOf(head);
   }
 
   #follow(context: Uint8Array, name: string, fields: SpanFields): Span | null {

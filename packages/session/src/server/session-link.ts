@@ -164,6 +164,13 @@ export class SessionLink {
     else this.#inOrder(message);
   }
 
+  #takeAfter(afterSeq: number, message: ClientMessage): boolean {
+    if (this.isEnded || this.#greeted().commands.lastSeq !== afterSeq) return false;
+    this.#traces.takes(null);
+    this.#adapted.pass(message, null);
+    return !this.isEnded;
+  }
+
   #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { clientId, commands } = this.#greeted();
     const made = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
@@ -303,7 +310,7 @@ export class SessionLink {
       rules: this.#rules,
       traces: this.#traces,
       load: this.load,
-      allotments: new Allotments(this.#parts, this.peer),
+      allotments: new Allotments(this.#parts, this.peer, (afterSeq, message) => this.#takeAfter(afterSeq, message)),
       drop: (error) => this.drop(error),
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
     };

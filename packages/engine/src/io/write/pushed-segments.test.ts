@@ -1,7 +1,7 @@
 /** What nodes take from a mount that packs segments itself, and what they keep of the rest. */
 import { randomBytes } from "node:crypto";
 import type { InodeNumber } from "@cfs/core";
-import type { SegmentPiece, SessionClient } from "@cfs/session/client";
+import type { OutgoingSegment, SegmentPiece, SessionClient } from "@cfs/session/client";
 import { Containers, nativeCodec, NativePacker } from "@cfs/storage";
 import { afterEach, expect, test, vi } from "vitest";
 import { ClusterBed } from "../../testing/cluster-bed.ts";
@@ -25,7 +25,7 @@ function pieceOf(ino: InodeNumber): SegmentPiece {
 }
 
 /** Does what a mount does. `change` sees the fragments before they leave. */
-async function push(
+async function pushOnly(
   { bed, others }: ClusterBed,
   client: SessionClient,
   piece: SegmentPiece,
@@ -39,7 +39,12 @@ async function push(
   const fragments = addresses.map((_, index) => packed.fragments.slice(index * sizeBytes, (index + 1) * sizeBytes));
   await change?.(fragments);
   fragments.forEach((bytes, index) => [bed, ...others][Number(addresses[index]?.at(-1)) - 1]?.inbox.put({ token, index }, bytes, source));
-  await client.storeAllotted(piece.ino, token);
+  return token;
+}
+
+async function push(...what: Parameters<typeof pushOnly>): Promise<string> {
+  const [[, client, { ino }], token] = [what, await pushOnly(...what)];
+  await client.storeAllotted(ino, token);
   return token;
 }
 
@@ -130,4 +135,34 @@ test("allotments that streams have left unused make way for new ones", async () 
   await ask(200, 16 << 20);
   await ask(160, lengthBytes);
   await expect(ask(1, lengthBytes)).rejects.toThrow("too many segments");
+});
+
+test.each([
+  { first: "is asked for last", isWhole: true, taken: [true, true] },
+  { first: "fails", isWhole: false, taken: [null, false] },
+])("writes that come with their stores keep their order if the first store $first", async ({ isWhole, taken }) => {
+  await using cluster = await ClusterBed.start(3, 600_000);
+  const { bed } = cluster;
+  const [ino, client] = [await bed.create(), await bed.connect()];
+  // Two of them do not fit one group. The second one leaves a part of the first.
+  const [first, second] = [1_500_000, 1_200_000].map((bytes) => ({ ino, offsetBytes: 0, lengthBytes: bytes, views: [randomBytes(bytes)] }));
+  const tokens = [
+    await pushOnly(cluster, client, first, (all) => isWhole || all.pop(), first.lengthBytes),
+    await pushOnly(cluster, client, second, undefined, second.lengthBytes),
+  ];
+  const [results, secondAsked] = [[] as (boolean | null)[], Promise.withResolvers<void>()];
+  const store = async ({ pieces, joined }: OutgoingSegment) => {
+    const at = pieces[0].lengthBytes === first.lengthBytes ? 0 : 1;
+    if (at === 0) await secondAsked.promise;
+    secondAsked.resolve();
+    results[at] = await client.storeAllotted(ino, tokens[at], joined).catch(() => null);
+    return results[at] === false ? tokens[at] : results[at];
+  };
+  client.sender = { groupBytesMin: 1, takes: () => true, send: (segments) => Promise.all(segments.map(store)) };
+  for (const [at, { views, ...range }] of [first, second].entries())
+    client.submit(at + 1, { type: "write", ...range, source: { kind: "payload" }, ...flags }, views, null);
+  client.hurry();
+  bed.files.set(ino, Buffer.concat([second.views[0], first.views[0].subarray(second.lengthBytes)]));
+  await vi.waitFor(() => expect(client.durableSeq).toBe(2), soon);
+  expect([await bed.check(), results]).toEqual([[], taken]);
 });
