@@ -10,6 +10,7 @@ import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { GatewayCard } from "@cfs/session";
 import { SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
+import { isLoopback } from "@cfs/trust";
 import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsParts, CachedVfsSettings, Conflict, SnapshotOptions } from "@cfs/vfs";
 import { BlockCache } from "./cache/block-cache.ts";
@@ -207,7 +208,9 @@ function openDirect(
   const threads = threadsMax > 0 ? new DataThreads(threadsMax) : undefined;
   const singleAddress = threadsMax >= singleThreadsMin ? formatAddress(server) : undefined;
   const reader = new DirectReads({ ...parts, threads, singleAddress, nodesTakeTraces: () => parts.remote.nodesTakeTraces });
-  return { threads, reader, writer: new DirectWrites({ ...parts, threads, packMemory: new PackMemory() }) };
+  // Parity would take a third of the link to a single server on another machine.
+  const nearAddress = threads !== undefined && isLoopback(server.host) ? formatAddress(server) : undefined;
+  return { threads, reader, writer: new DirectWrites({ ...parts, threads, singleAddress: nearAddress, packMemory: new PackMemory() }) };
 }
 
 function openVfs(

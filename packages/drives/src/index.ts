@@ -38,3 +38,4 @@ export { stateDirectories } from "./state/state-directories.ts";
 export { keepScrubbed } from "./state/state-scrub.ts";
 export { planCopies, rankDrives } from "./state/copy-plan.ts";
 export { kernelClassOf } from "./local/kernel-class.ts";
+export { isFaultOfDrive } from "./service/drive-service-link.ts";

@@ -166,7 +166,9 @@ export class SegmentWork implements WorkView {
     const newStamp = (id: SegmentId): string | undefined => this.#newStamp(id);
     const writing = { store, goals, unnamed, newStamp, nextSegment: (ino: InodeNumber) => unnamed.nextNumber(shardOf(ino, shards.count)) };
     this.writer = new SegmentWriter({ ...writing, packer, pool, isNodeAway });
-    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
+    const isSingle = (): boolean =>
+      shards.map?.nodes.every(({ number, state }) => number === parts.replicas.self || state === "removed") === true;
+    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, isSingle, inbox: parts.own.inbox });
     this.packQueue = new PackQueue(shards.count);
     this.references = new ReferenceWalk({ shards, availableBytes, clock });
     const { reads, writer, packQueue: queue, references: walk } = this;

@@ -22,6 +22,8 @@ export interface DirectWritesParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers" | "takesStreams" | "backlog">;
   /** For fragments. Reads would push these large buffers out of a shared pool. */
   readonly packMemory: PayloadPool;
+  /** HOST:PORT at which a single server takes streams. Default: it packs all writes itself. */
+  readonly singleAddress?: string | undefined;
   /** Default: packs on another thread. */
   readonly pack?: typeof packSegment;
 }
@@ -82,7 +84,11 @@ export class DirectWrites implements SegmentSender {
   }
 
   takes({ lengthBytes, isShared }: Parameters<SegmentSender["takes"]>[0]): boolean {
-    return (lengthBytes >= this.#writeBytesMin || isShared === true) && this.#parts.remote.hasOthers && !this.#isResting;
+    const { remote, singleAddress } = this.#parts;
+    if (remote.hasOthers) return (lengthBytes >= this.#writeBytesMin || isShared === true) && !this.#isResting;
+    return (
+      lengthBytes >= this.#writeBytesMin && isShared !== true && singleAddress !== undefined && remote.takesStreams && !this.#isResting
+    );
   }
 
   send(segments: readonly OutgoingSegment[], signal: AbortSignal): Promise<SentSegment[]> {
@@ -111,7 +117,9 @@ export class DirectWrites implements SegmentSender {
     });
   }
 
-  async #pack(pieces: Pieces, { token, segment, k, m, addresses }: Allotment): Promise<Packed> {
+  async #pack(pieces: Pieces, { token, segment, k, m, addresses: named }: Allotment): Promise<Packed> {
+    const { remote, singleAddress } = this.#parts;
+    const addresses = remote.hasOthers ? named : named.map((address) => singleAddress ?? address);
     const links = addresses.map((address) => this.#links.to(address));
     const away = links.findIndex((link) => !link.isHere);
     if (away >= 0) throw new CfsError("UNREACHABLE", `the mount does not reach ${addresses[away]}`);

@@ -10,7 +10,7 @@ import type { Allotment } from "@cfs/session";
 import type { SegmentPiece, SessionClient } from "@cfs/session/client";
 
 export interface StreamAllotmentsParts {
-  readonly remote: Pick<SessionClient, "allot" | "takesStreams" | "backlog">;
+  readonly remote: Pick<SessionClient, "allot" | "hasOthers" | "takesStreams" | "backlog">;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
@@ -50,13 +50,16 @@ export class StreamAllotments {
     return (this.#parts.remote.backlog?.bytes ?? 0) > 0;
   }
 
-  /** Null: the pieces were collected for a larger segment than the server allows now. */
+  /**
+   * Null: the server has to pack the pieces. They were collected for a larger segment than it allows
+   * now. Or it is a single server, which stores a small segment sooner than it could allot one.
+   */
   async take(pieces: readonly SegmentPiece[], signal: AbortSignal): Promise<Allotment | null> {
     const { remote, clock } = this.#parts;
     const { ino } = pieces[0] as SegmentPiece;
     const lengthBytes = pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0);
     if (lengthBytes <= allottedBytesMax) {
-      const exact = remote.allot(ino, lengthBytes);
+      const exact = remote.hasOthers ? remote.allot(ino, lengthBytes) : null;
       if (lengthBytes > allottedBytesMax / 2 && remote.takesStreams && !this.#isPaced && isOneRange(pieces)) {
         const stream = this.#use(ino, signal);
         if (clock.monotonicMs() > stream.askedMs + freshMs) this.#askAhead(ino, stream, 1);

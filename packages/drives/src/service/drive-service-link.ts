@@ -21,6 +21,10 @@ const logPayloadBytes = 1 << 20;
 /** These say that the request was wrong, or the moment: nothing about the drive. */
 const notTheDrive: ReadonlySet<string> = new Set(["NO_SPACE", "QUOTA", "STALE_HANDLE", "INVALID", "AGAIN", "NO_MEMORY", "CORRUPT"]);
 
+export function isFaultOfDrive({ code }: CfsError): boolean {
+  return !notTheDrive.has(code);
+}
+
 type QueuedRequest = Exclude<DriveRequest, { readonly kind: "storePushed" }>;
 
 interface Task {
@@ -269,7 +273,7 @@ export class DriveServiceLink {
       return { ...(await containers.store(fragment, this.#termOf(request), isBackground)), unusedBytes: containers.unusedBytes };
     } catch (reason) {
       const error = CfsError.from(reason);
-      if (!notTheDrive.has(error.code)) this.#parts.onDriveFailed(driveId, error);
+      if (isFaultOfDrive(error)) this.#parts.onDriveFailed(driveId, error);
       throw error;
     }
   }

@@ -226,12 +226,12 @@ export class SegmentStore extends StoreDrives {
       if (isFull) this.#parts.logger.warn("a drive is full", { drive, reason: error.message });
       else if (error.code === "UNREACHABLE")
         this.#parts.logger.warn("a node did not store a fragment", { node: target.node, drive, reason: error.message });
-      else this.#driveFailed(drive, error);
+      else this.driveFailed(drive, error);
       return { place: null, isFull };
     }
   }
 
-  #driveFailed(drive: number, reason: CfsError): void {
+  driveFailed(drive: number, reason: CfsError): void {
     if (this.drive(drive) === null) return;
     this.#parts.logger.error("writing to a drive failed", { drive, reason: reason.message });
     this.onDriveFailed?.(drive, reason);

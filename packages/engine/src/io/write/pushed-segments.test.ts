@@ -1,8 +1,9 @@
 /** What nodes take from a mount that packs segments itself, and what they keep of the rest. */
 import { randomBytes } from "node:crypto";
+import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { OutgoingSegment, SegmentPiece, SessionClient } from "@cfs/session/client";
-import { Containers, nativeCodec, NativePacker } from "@cfs/storage";
+import { Containers, LocalDrive, nativeCodec, NativePacker } from "@cfs/storage";
 import { afterEach, expect, test, vi } from "vitest";
 import { ClusterBed } from "../../testing/cluster-bed.ts";
 
@@ -165,4 +166,16 @@ test.each([
   bed.files.set(ino, Buffer.concat([second.views[0], first.views[0].subarray(second.lengthBytes)]));
   await vi.waitFor(() => expect(client.durableSeq).toBe(2), soon);
   expect([await bed.check(), results]).toEqual([[], taken]);
+});
+
+test("a drive of the serving node that fails to store a pushed fragment counts as failed", async () => {
+  await using cluster = await ClusterBed.start(3, 600_000);
+  const { bed } = cluster;
+  const [ino, client, failed] = [await bed.create(), await bed.connect(), vi.fn()];
+  bed.engine.segments.onDriveFailed = failed;
+  for (const code of ["NO_SPACE", "IO"] as const) {
+    vi.spyOn(LocalDrive.prototype, "store").mockRejectedValueOnce(new CfsError(code, "the sync failed"));
+    await expect(push(cluster, client, pieceOf(ino))).rejects.toMatchObject({ code });
+  }
+  expect(failed.mock.calls).toMatchObject([[expect.any(Number), { code: "IO" }]]);
 });

@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
-import { pushWaitMs, RemoteDrive } from "@cfs/drives";
+import { isFaultOfDrive, pushWaitMs, RemoteDrive } from "@cfs/drives";
 import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
 import { allottedBytesMax } from "@cfs/session";
 import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
@@ -22,6 +22,8 @@ export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | 
   readonly inbox: FragmentInbox;
   /** Where mounts reach a node; null if that is not known. */
   readonly addressOf: (node: number) => string | null;
+  /** The cluster has no other node. */
+  readonly isSingle: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -52,13 +54,16 @@ export class PushedSegments implements MountSegments {
     if (layout.k + layout.m > growthMax * layout.k) throw unfit();
     const segment = nextSegment(ino);
     const drives = (store.planner.choose(target, segment) ?? []).flatMap((index) => store.drive(index) ?? []);
-    const addresses = drives.flatMap(({ node }) => addressOf(node) ?? []);
+    const isSingle = this.#parts.isSingle();
+    // A single server need not know its own address.
+    const addresses = drives.flatMap(({ node }) => addressOf(node) ?? (isSingle ? "" : []));
     const secrets = Buffer.allocUnsafe(2 * secretBytes);
     random.bytes(secrets);
     const token = secrets.toString("hex", 0, secretBytes);
     const expected = { segment, ...layout, rawBytes, seed: secrets.subarray(secretBytes) };
     const places = drives.map(({ index }) => ({ drive: index, container: 1 }));
-    if (addresses.length < layout.k + layout.m || store.planner.tolerance({ id: segment, ...layout, places }).nodes < 1) throw unfit();
+    if (addresses.length < layout.k + layout.m) throw unfit();
+    if (!isSingle && store.planner.tolerance({ id: segment, ...layout, places }).nodes < 1) throw unfit();
     const openBytes = isOpen ? rawBytes : undefined;
     return { token, segment, ...layout, addresses, openBytes, store: () => this.#store(token, expected, drives, target, isOpen) };
   }
@@ -122,7 +127,13 @@ export class PushedSegments implements MountSegments {
     const by = store.termOf(order.segment);
     if (drive instanceof RemoteDrive) return await drive.storePushed(order, by);
     assert(drive instanceof LocalDrive, "a drive is on this node or on another one");
-    return await inbox.store(order, (one) => drive.store(one, false, by));
+    // A drive reports a failed sync only once, so no later write would find it.
+    const failed = (reason: unknown): never => {
+      const error = CfsError.from(reason);
+      if (isFaultOfDrive(error)) store.driveFailed(drive.index, error);
+      throw error;
+    };
+    return await inbox.store(order, (one) => drive.store(one, false, by).catch(failed));
   }
 
   /** The mount may be the cause of a delay, so no drive counts as slow for it. */
@@ -136,7 +147,8 @@ export class PushedSegments implements MountSegments {
     let storedCount = 0;
     const counted = storing.map(async (one) => {
       const receipt = await one;
-      if (++storedCount > storing.length / 2 && cancels.length === 1)
+      // A single server would wait for the same drive again.
+      if (++storedCount > storing.length / 2 && cancels.length === 1 && !this.#parts.isSingle())
         cancels.push(whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, giveUp, hasDisk));
       return receipt;
     });
