@@ -210,7 +210,11 @@ function openDirect(
   const reader = new DirectReads({ ...parts, threads, singleAddress, nodesTakeTraces: () => parts.remote.nodesTakeTraces });
   // Parity would take a third of the link to a single server on another machine.
   const nearAddress = threads !== undefined && isLoopback(server.host) ? formatAddress(server) : undefined;
-  return { threads, reader, writer: new DirectWrites({ ...parts, threads, singleAddress: nearAddress, packMemory: new PackMemory() }) };
+  return {
+    threads,
+    reader,
+    writer: new DirectWrites({ ...parts, threads, singleAddress: nearAddress, packMemory: new PackMemory(parts.clock) }),
+  };
 }
 
 function openVfs(

@@ -1,3 +1,4 @@
+import { ManualClock } from "@cfs/core/testing";
 import { packOutputBytes } from "@cfs/native";
 import { expect, test } from "vitest";
 import { PackMemory } from "./pack-memory.ts";
@@ -6,7 +7,7 @@ const pieces = Array.from({ length: 32 }, () => ({ views: [new Uint8Array(64 << 
 const largestBytes = packOutputBytes(pieces, 3, 2);
 
 test("three batches of the largest segments share one memory without overlap, and more get their own", () => {
-  const memory = new PackMemory();
+  const memory = new PackMemory(new ManualClock());
   const buffers = Array.from({ length: 25 }, () => memory.allocate(largestBytes));
   expect(new Set(buffers.map(({ buffer }) => buffer)).size).toBe(2);
   expect(buffers.every(({ length }) => length === largestBytes)).toBe(true);
@@ -18,7 +19,7 @@ test("three batches of the largest segments share one memory without overlap, an
 });
 
 test("a large segment takes free slots in a row, and gives all of them back", () => {
-  const memory = new PackMemory();
+  const memory = new PackMemory(new ManualClock());
   const [first, second] = [memory.allocate(100), memory.allocate(100)];
   memory.release(first);
   const [large, small, next] = [memory.allocate(11e6), memory.allocate(100), memory.allocate(100)];
@@ -29,4 +30,17 @@ test("a large segment takes free slots in a row, and gives all of them back", ()
   memory.release(large);
   expect(memory.allocate(11e6).byteOffset).toBe(large.byteOffset);
   expect(memory.allocate(100).byteOffset).toBeGreaterThan(next.byteOffset);
+});
+
+test("the memory is freed after a rest, but not while a slot is in use", () => {
+  const clock = new ManualClock();
+  const memory = new PackMemory(clock);
+  for (const lengthBytes of [100, 200]) {
+    const used = memory.allocate(lengthBytes);
+    clock.advance(60_000);
+    expect(used.length).toBe(lengthBytes);
+    memory.release(used);
+    clock.advance(30_000);
+    expect(used.buffer.byteLength).toBe(0);
+  }
 });
