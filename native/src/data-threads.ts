@@ -6,7 +6,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
-import type { WireDriver } from "./wire.ts";
+import type { ThreadSockets, WireDriver } from "./wire.ts";
 
 interface Binding {
   adopt(wire: object, stream: number, group: number): number;
@@ -23,7 +23,7 @@ interface Binding {
 }
 
 interface DataAddon {
-  readonly DataBinding: new (threadsMax: number, onNews: () => void) => Binding;
+  readonly DataBinding: new (threadsMax: number, sockets: ThreadSockets | undefined, onNews: () => void) => Binding;
 }
 
 /** Blocks of a fragment, with all that its header must confirm. */
@@ -58,9 +58,9 @@ export class DataThreads {
   #lastGroup = 0;
 
   /** No thread starts before the first connection or computation. */
-  constructor(threadsMax: number) {
+  constructor(threadsMax: number, sockets?: ThreadSockets) {
     this.threadsMax = threadsMax;
-    this.#binding = new (loadAddon() as DataAddon).DataBinding(threadsMax, () => this.#takeNews());
+    this.#binding = new (loadAddon() as DataAddon).DataBinding(threadsMax, sockets, () => this.#takeNews());
   }
 
   get isRunning(): boolean {

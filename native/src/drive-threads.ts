@@ -10,7 +10,7 @@ import { loadAddon } from "./binding.ts";
 import { HeldFragment } from "./held-fragment.ts";
 import type { ContainerCipher, FragmentHolder } from "./held-fragment.ts";
 import type { SectorBinding, SectorCipher } from "./sector-cipher.ts";
-import type { WireDriver } from "./wire.ts";
+import type { ThreadSockets, WireDriver } from "./wire.ts";
 
 export interface DriveThreadsOptions {
   readonly threadsMax: number;
@@ -18,8 +18,7 @@ export interface DriveThreadsOptions {
   readonly pushBytes: number;
   /** What the windows of reads may grow by. */
   readonly readBytes: number;
-  /** For tests: the ways that this machine would not take. */
-  readonly sockets?: "epoll" | "zeroCopy" | undefined;
+  readonly sockets?: ThreadSockets | undefined;
 }
 
 interface News {

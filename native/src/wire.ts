@@ -11,6 +11,9 @@ import { loadAddon } from "./binding.ts";
 
 export type WireHeaders = Readonly<Record<string, string>>;
 
+/** For tests: the ways of a thread's sockets that this machine would not take. */
+export type ThreadSockets = "epoll" | "zeroCopy";
+
 export interface WireOptions {
   readonly isServer: boolean;
   readonly isSecure: boolean;

@@ -7,7 +7,7 @@
 use cfs_data::{Fetch, FragmentName, Link, Outcome, Pool, Transfer, View};
 use cfs_reads::{Permit, Reads};
 use cfs_store::{FragmentHeader, seal_fragment};
-use cfs_wire::{Event, Session, Settings, Socket, message_start};
+use cfs_wire::{Event, Session, Settings, Socket, Sockets, message_start};
 use std::collections::BTreeMap;
 use std::io::IoSlice;
 use std::net::{TcpListener, TcpStream};
@@ -20,7 +20,8 @@ use std::time::{Duration, Instant};
 unsafe extern "C" {}
 
 const STREAM: i32 = 1;
-const BYTES: usize = 32 << 10;
+/// Enough for a zero-copy send.
+const BYTES: usize = 128 << 10;
 const TASKS_MIN: usize = 300;
 const PATIENCE: Duration = Duration::from_secs(120);
 const NAME: FragmentName = FragmentName {
@@ -37,7 +38,7 @@ fn open_session(stream: TcpStream, is_server: bool) -> Session {
     stream.set_nonblocking(true).unwrap();
     stream.set_nodelay(true).unwrap();
     let settings =
-        Settings { is_server, stream_window_bytes: 70_000, session_window_bytes: 1 << 20, frame_bytes_max: 16_384, streams_max: 1 };
+        Settings { is_server, stream_window_bytes: 300_000, session_window_bytes: 1 << 20, frame_bytes_max: 1 << 20, streams_max: 1 };
     Session::new(Socket::new(stream, None), &settings)
 }
 
@@ -116,7 +117,11 @@ fn view_of(memory: &mut [u8]) -> View {
 
 #[test]
 fn transfers_give_their_memory_back_also_when_their_links_are_cut() {
-    let (mut pool, mut nodes, mut tasks, began) = (Pool::new(2).unwrap(), Vec::new(), BTreeMap::new(), Instant::now());
+    [Sockets::ZeroCopy, Sockets::Epoll].into_iter().for_each(run_transfers);
+}
+
+fn run_transfers(sockets: Sockets) {
+    let (mut pool, mut nodes, mut tasks, began) = (Pool::new(2, sockets).unwrap(), Vec::new(), BTreeMap::new(), Instant::now());
     let mut links = [(); 2].map(|()| connect(&mut pool, &mut nodes));
     let (mut last_task, mut done_count, mut dropped_count) = (0, 0, 0);
     while done_count < TASKS_MIN || dropped_count == 0 {
@@ -155,7 +160,7 @@ fn transfers_give_their_memory_back_also_when_their_links_are_cut() {
 
 #[test]
 fn no_reply_follows_a_recall_and_each_read_ends_once() {
-    let (mut pool, mut reads, mut loans) = (Pool::new(2).unwrap(), Reads::default(), BTreeMap::new());
+    let (mut pool, mut reads, mut loans) = (Pool::new(2, Sockets::Best).unwrap(), Reads::default(), BTreeMap::new());
     let (mut ended_count, mut written_count, began) = (0, 0, Instant::now());
     let read: Vec<_> = [15 << 32 | 80, 77, 5, 0, 0, 9, 0, BYTES as u64, 0, 0].into_iter().flat_map(u64::to_le_bytes).collect();
     for round in 1u32.. {

@@ -5,9 +5,9 @@
 //! Each container holds only its own number. The kernel reuses descriptors at once, so a read after
 //! the end of a loan gives the bytes of another container.
 
-use cfs_drive::{Link, News, Options, Place, Service, Sockets};
+use cfs_drive::{Link, News, Options, Place, Service};
 use cfs_store::{FragmentHeader, seal_fragment};
-use cfs_wire::{Event, Session, Settings, Socket, message_start, push_varint};
+use cfs_wire::{Event, Session, Settings, Socket, Sockets, message_start, push_varint};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::IoSlice;

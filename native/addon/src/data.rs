@@ -6,39 +6,17 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
-use crate::uv;
+use crate::threads::{WatchedThreads, sockets_of};
 use crate::views::{bytes_of, writable_bytes};
-use crate::watch::{Watch, Watched};
+use crate::watch::Watched;
 use crate::wire::WireBinding;
 use cfs_data::{Chunk, Fetch, FragmentName, Outcome, Pool, Transfer, View};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::cell::RefCell;
-use std::ffi::c_int;
 use std::rc::Rc;
 
-pub struct WatchedPool {
-    watch: Watch,
-    pub pool: RefCell<Pool>,
-}
-
-impl Watched for WatchedPool {
-    fn watch(&self) -> &Watch {
-        &self.watch
-    }
-
-    fn ready(&self, _: c_int) {
-        if !self.watch.call([]) {
-            self.close();
-        }
-    }
-
-    fn close(&self) {
-        if self.watch.close() {
-            self.pool.borrow_mut().stop();
-        }
-    }
-}
+pub type WatchedPool = WatchedThreads<Pool>;
 
 /// # Safety
 /// See the head of the file.
@@ -63,24 +41,21 @@ pub struct DataBinding {
 #[napi]
 impl DataBinding {
     #[napi(constructor)]
-    pub fn new(env: Env, threads_max: u32, on_news: Function<'_, (), ()>) -> Result<Self> {
-        let pool = Pool::new(threads_max as usize)?;
-        let watch = Watch::new(env.raw(), pool.poll_fd(), on_news.raw())?;
-        let watched = Rc::new(WatchedPool { watch, pool: RefCell::new(pool) });
-        Watch::adopt(Rc::<WatchedPool>::clone(&watched))?;
-        watched.watch.start(uv::READABLE);
+    pub fn new(env: Env, threads_max: u32, sockets: Option<String>, on_news: Function<'_, (), ()>) -> Result<Self> {
+        let pool = Pool::new(threads_max as usize, sockets_of(sockets.as_deref()))?;
+        let watched = WatchedThreads::open(env, pool.poll_fd(), on_news, pool, Pool::stop)?;
         Ok(Self { watched, failure: RefCell::default() })
     }
 
     /// Returns the number of the link.
     #[napi]
     pub fn adopt(&self, wire: &WireBinding, stream: i32, group: u32) -> Result<u32> {
-        wire.hand_to_data_thread(&mut self.watched.pool.borrow_mut(), stream, group)
+        wire.hand_to_data_thread(&mut self.watched.threads.borrow_mut(), stream, group)
     }
 
     #[napi]
     pub fn cut(&self, group: u32) {
-        self.watched.pool.borrow_mut().cut(group);
+        self.watched.threads.borrow_mut().cut(group);
     }
 
     /// `numbers`: segment, generation, index, k, m, bytes of a fragment, first block.
@@ -100,13 +75,13 @@ impl DataBinding {
             fragment_bytes: fragment_bytes as u32,
         };
         let fetch = Fetch { name, ticket: ticket.to_vec(), first_block: first_block as u32 as usize, target: view_of(&env, target)? };
-        Ok(self.watched.pool.borrow_mut().transfer(group, task, Transfer::Fetch(fetch)))
+        Ok(self.watched.threads.borrow_mut().transfer(group, task, Transfer::Fetch(fetch)))
     }
 
     #[napi]
     pub fn push(&self, env: Env, task: u32, group: u32, head: &[u8], fragment: Unknown) -> Result<bool> {
         let push = Transfer::Push { head: head.to_vec(), fragment: view_of(&env, fragment)? };
-        Ok(self.watched.pool.borrow_mut().transfer(group, task, push))
+        Ok(self.watched.threads.borrow_mut().transfer(group, task, push))
     }
 
     /// `chunks` has four words for each: stored offset, stored bytes, raw bytes, codec.
@@ -130,7 +105,7 @@ impl DataBinding {
     /// Pairs of numbers: a task and its outcome, or a link with events. data-threads.ts lists them.
     #[napi]
     pub fn take_news(&self) -> Vec<i32> {
-        let news = self.watched.pool.borrow().take_news();
+        let news = self.watched.threads.borrow().take_news();
         let code_of = |outcome| match outcome {
             Outcome::Done => 0,
             Outcome::Refused(errno) => errno.into(),
@@ -154,12 +129,12 @@ impl DataBinding {
 
     #[napi]
     pub fn thread_count(&self) -> u32 {
-        self.watched.pool.borrow().thread_count() as u32
+        self.watched.threads.borrow().thread_count() as u32
     }
 
     #[napi]
     pub fn cpu_seconds(&self) -> Vec<f64> {
-        self.watched.pool.borrow().cpu_seconds()
+        self.watched.threads.borrow().cpu_seconds()
     }
 
     #[napi]
@@ -182,7 +157,7 @@ impl DataBinding {
         if inputs.iter().any(|input| input.overlaps(&target)) {
             return Err(Error::from_reason("the output overlaps an input"));
         }
-        let mut pool = self.watched.pool.borrow_mut();
+        let mut pool = self.watched.threads.borrow_mut();
         let receipt = pool.receipt(task);
         pool.run(target.length(), move || {
             let done = work(&inputs.iter().map(View::as_ref).collect::<Vec<_>>(), target.as_mut());

@@ -4,40 +4,14 @@
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::sectors::SectorBinding;
-use crate::uv;
-use crate::watch::{Watch, Watched};
+use crate::threads::{WatchedThreads, sockets_of};
+use crate::watch::Watched;
 use crate::wire::WireBinding;
-use cfs_drive::{Cipher, Options, Place, Service, Sockets};
+use cfs_drive::{Cipher, Options, Place, Service};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
-use std::cell::RefCell;
-use std::ffi::c_int;
 use std::rc::Rc;
 use std::sync::Arc;
-
-struct WatchedService {
-    watch: Watch,
-    /// None once closed.
-    service: RefCell<Option<Service>>,
-}
-
-impl Watched for WatchedService {
-    fn watch(&self) -> &Watch {
-        &self.watch
-    }
-
-    fn ready(&self, _: c_int) {
-        if !self.watch.call([]) {
-            self.close();
-        }
-    }
-
-    fn close(&self) {
-        if self.watch.close() {
-            drop(self.service.borrow_mut().take());
-        }
-    }
-}
 
 #[napi(object)]
 pub struct DriveOptions {
@@ -70,7 +44,8 @@ pub struct DriveNews {
 
 #[napi]
 pub struct DriveBinding {
-    watched: Rc<WatchedService>,
+    /// None once closed.
+    watched: Rc<WatchedThreads<Option<Service>>>,
 }
 
 #[napi]
@@ -81,23 +56,16 @@ impl DriveBinding {
             threads_max: options.threads_max as usize,
             push_bytes: options.push_bytes as usize,
             read_bytes: options.read_bytes as usize,
-            sockets: match options.sockets.as_deref() {
-                Some("epoll") => Sockets::Epoll,
-                Some("zeroCopy") => Sockets::ZeroCopy,
-                _ => Sockets::Best,
-            },
+            sockets: sockets_of(options.sockets.as_deref()),
         })?;
-        let watch = Watch::new(env.raw(), service.poll_fd(), on_news.raw())?;
-        let watched = Rc::new(WatchedService { watch, service: RefCell::new(Some(service)) });
-        Watch::adopt(Rc::<WatchedService>::clone(&watched))?;
-        watched.watch.start(uv::READABLE);
+        let watched = WatchedThreads::open(env, service.poll_fd(), on_news, Some(service), |service| *service = None)?;
         Ok(Self { watched })
     }
 
     /// Returns the number of the link.
     #[napi]
     pub fn adopt(&self, wire: &WireBinding, stream: i32) -> Result<u32> {
-        let mut service = self.watched.service.borrow_mut();
+        let mut service = self.watched.threads.borrow_mut();
         wire.hand_over(service.as_mut().ok_or_else(|| Error::from_reason("the drive threads have ended"))?, stream)
     }
 
@@ -189,7 +157,7 @@ impl DriveBinding {
     }
 
     fn with<T: Default>(&self, work: impl FnOnce(&Service) -> T) -> T {
-        self.watched.service.borrow().as_ref().map(work).unwrap_or_default()
+        self.watched.threads.borrow().as_ref().map(work).unwrap_or_default()
     }
 }
 

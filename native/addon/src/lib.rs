@@ -39,6 +39,7 @@ mod sectors;
 mod shared;
 #[cfg(not(test))]
 mod survey;
+mod threads;
 mod uv;
 mod views;
 mod watch;

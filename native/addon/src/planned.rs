@@ -54,16 +54,16 @@ impl Planned {
 
     /// Has the READs answered whose bytes were read ahead and have come.
     pub fn answer(&self) {
-        let Some((threads, kernel)) = &*self.threads.borrow() else { return };
+        let Some((pool, kernel)) = &*self.threads.borrow() else { return };
         let mut reads = self.reads.borrow_mut();
         for answer in reads.take_due(|| self.now_ms()) {
             let (length, kernel, began) = (answer.length(), Arc::downgrade(kernel), self.began);
             let write =
                 move || answer.write(|| ms_since(began), |parts| kernel.upgrade().is_some_and(|kernel| kernel.reply(parts).is_ok()));
-            if length < THREAD_BYTES_MIN { write() } else { threads.pool.borrow_mut().run(length, write) }
+            if length < THREAD_BYTES_MIN { write() } else { pool.threads.borrow_mut().run(length, write) }
         }
         if std::mem::take(&mut reads.is_progress_due) {
-            threads.pool.borrow().wake();
+            pool.threads.borrow().wake();
         }
     }
 
@@ -123,7 +123,7 @@ impl FuseReadsBinding {
 
     #[napi]
     pub fn lend(&self, threads: &DataBinding, task: u32, version: i64, begin: i64, length: u32) {
-        let receipt = threads.watched.pool.borrow().receipt(task);
+        let receipt = threads.watched.threads.borrow().receipt(task);
         let mut known = self.0.threads.borrow_mut();
         if known.is_none() {
             let kernel = self.0.device.upgrade().and_then(|device| device.notifier().ok());

@@ -9,7 +9,6 @@ use crate::mailbox::{Letter, Mailbox};
 use crate::reports::Reports;
 use cfs_wire::{Event, Failure, Session};
 use std::collections::VecDeque;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -30,7 +29,6 @@ pub struct Link {
 
 pub(crate) struct Driven {
     pub session: Session,
-    watched: u32,
 }
 
 // SAFETY: nghttp2 keeps no state for a thread, and the lock lets one thread at a time use the
@@ -40,7 +38,7 @@ unsafe impl Send for Driven {}
 impl Link {
     pub(crate) fn new(number: u32, mut session: Session, stream: i32, mailbox: Arc<Mailbox>, reports: Arc<Reports>) -> Self {
         session.set_reading(stream, true);
-        let driven = Mutex::new(Some(Driven { session, watched: 0 }));
+        let driven = Mutex::new(Some(Driven { session }));
         Self { number, stream, mailbox, reports, driven, events: Mutex::default(), has_ended: AtomicBool::new(false) }
     }
 
@@ -83,10 +81,7 @@ impl Link {
 
     pub(crate) fn drop_session(&self, driven: &mut Option<Driven>) {
         self.end();
-        if let Some(mut driven) = driven.take() {
-            // Closing the socket ends the watch too, unless a child has just inherited it.
-            let _ = self.watch(&mut driven, 0);
-        }
+        *driven = None;
     }
 
     /// False: the peer sends more events than the event loop takes.
@@ -97,11 +92,5 @@ impl Link {
         drop(events);
         self.reports.tell(|news| news.links.push(self.number));
         count < EVENTS_MAX
-    }
-
-    pub(crate) fn watch(&self, driven: &mut Driven, events: u32) -> io::Result<()> {
-        self.mailbox.watch(driven.session.socket().fd(), self.number.into(), driven.watched, events)?;
-        driven.watched = events;
-        Ok(())
     }
 }

@@ -9,13 +9,13 @@ use crate::mailbox::{Letter, Load, Mailbox};
 use crate::reports::{News, Receipt, Reports};
 use crate::transfers::Transfer;
 use crate::worker::Worker;
-use cfs_wire::Session;
+use cfs_wire::{Session, Sockets};
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::RawFd;
 use std::os::unix::thread::JoinHandleExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 struct Thread {
@@ -27,6 +27,7 @@ struct Thread {
 
 pub struct Pool {
     threads_max: usize,
+    sockets: Sockets,
     threads: Vec<Thread>,
     /// The links of a group lead to the same node. Each comes with the index of its thread.
     groups: BTreeMap<u32, Vec<(usize, Arc<Link>)>>,
@@ -37,9 +38,18 @@ pub struct Pool {
 }
 
 impl Pool {
-    pub fn new(threads_max: usize) -> io::Result<Self> {
+    pub fn new(threads_max: usize, sockets: Sockets) -> io::Result<Self> {
         let reports = Arc::new(Reports::new()?);
-        Ok(Self { threads_max, threads: Vec::new(), groups: BTreeMap::new(), last_link: 0, last_turn: 0, known: Arc::default(), reports })
+        Ok(Self {
+            threads_max,
+            sockets,
+            threads: Vec::new(),
+            groups: BTreeMap::new(),
+            last_link: 0,
+            last_turn: 0,
+            known: Arc::default(),
+            reports,
+        })
     }
 
     /// Readable when there are news.
@@ -170,12 +180,19 @@ impl Pool {
         }
         let mailbox = Arc::new(Mailbox::new()?);
         let (own, known, reports) = (Arc::clone(&mailbox), Arc::clone(&self.known), Arc::clone(&self.reports));
+        let (sockets, (started, start)) = (self.sockets, mpsc::channel());
         let handle = std::thread::Builder::new().name(format!("cfs-data-{}", self.threads.len())).spawn(move || {
-            let outcome = catch_unwind(AssertUnwindSafe(|| Worker::new(own, known).run()));
+            let worker = match Worker::open(own, known, sockets) {
+                Ok(worker) => worker,
+                Err(error) => return drop(started.send(Err(error))),
+            };
+            drop(started.send(Ok(())));
+            let outcome = catch_unwind(AssertUnwindSafe(|| worker.run()));
             if let Err(error) = outcome.unwrap_or_else(|_| Err(io::Error::other("it has panicked"))) {
                 reports.tell(|news| news.failure = Some(error.to_string()));
             }
         })?;
+        start.recv().map_err(io::Error::other)??;
         self.threads.push(Thread { mailbox, handle, turn: 0 });
         Ok(())
     }

@@ -12,7 +12,6 @@ mod pushes;
 mod reads;
 mod reports;
 mod request;
-mod sends;
 mod service;
 mod stores;
 mod tables;
@@ -22,7 +21,7 @@ mod worker;
 pub use link::Link;
 pub use pushes::Pushes;
 pub use reports::News;
-pub use service::{Options, Service, Sockets};
+pub use service::{Options, Service};
 pub use stores::Place;
 pub use tables::Cipher;
 

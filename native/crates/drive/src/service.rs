@@ -9,22 +9,12 @@ use crate::request::Key;
 use crate::stores::{Place, Store};
 use crate::tables::{Cipher, Loan, Tables};
 use crate::worker::Worker;
-use cfs_wire::Session;
+use cfs_wire::{Session, Sockets};
 use std::io;
 use std::os::fd::RawFd;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard, Weak, mpsc};
-
-/// Tests choose the ways that this machine would not take.
-#[derive(Clone, Copy, PartialEq)]
-pub enum Sockets {
-    Best,
-    /// As on a kernel without zero-copy sends.
-    Epoll,
-    /// Also if the kernel copies them.
-    ZeroCopy,
-}
 
 pub struct Options {
     pub threads_max: usize,

@@ -6,10 +6,10 @@
 use crate::mailbox::Mailbox;
 use crate::pushes::Check;
 use crate::reads::{READ_SLOTS, Reads, Served};
-use crate::sends::Sends;
-use crate::service::{Common, Sockets};
+use crate::service::Common;
 use crate::stores::Stores;
 use cfs_uring::{READABLE, Reactor, WRITABLE, Wake};
+use cfs_wire::{Sends, Sockets};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl Worker {
             reads: Reads::new(Arc::clone(&common)),
             checks: VecDeque::new(),
             stores: Stores::new(READ_SLOTS..SLOTS),
-            sends: Sends::default(),
+            sends: Sends::new(common.sockets),
             tidied: Instant::now(),
             is_closing: false,
             mailbox,
@@ -61,8 +61,8 @@ impl Worker {
         let mut wakes = Vec::new();
         while !self.is_closing || self.reactor.is_borrowing() {
             self.reactor.watch(LETTERS, self.mailbox.fd(), READABLE)?;
-            let has_memory = !self.common.buffers.is_empty() || !self.sends.spare.is_empty();
-            let timeout = if self.checks.is_empty() { has_memory.then_some(TIDY_TIME) } else { Some(Duration::ZERO) };
+            let rest = self.sends.trim().or((!self.common.buffers.is_empty()).then_some(TIDY_TIME));
+            let timeout = if self.checks.is_empty() { rest } else { Some(Duration::ZERO) };
             self.reactor.wait(timeout, &mut wakes)?;
             wakes.drain(..).for_each(|wake| self.note(wake));
             self.stores.start(&mut self.reactor, &self.common.reports);
@@ -89,19 +89,11 @@ impl Worker {
             Wake::Ready { token, events } => (Some(token as u32), events),
             Wake::Transferred { slot: slot @ ..READ_SLOTS, result } => (self.reads.end(slot, result, &mut self.links), 0),
             Wake::Transferred { slot, result } => return self.stores.end(slot, result, &self.common.reports),
-            Wake::Sent { token, result } => {
-                let (link, lent) = self.sends.get(token);
-                if let Some(served) = self.links.get(link) {
-                    served.link.with(|session| session.socket_mut().take_back(lent, result.max(0) as usize));
-                }
-                lent.close();
-                (Some(*link), WRITABLE)
-            }
-            Wake::Released { token, was_copied } => {
-                let link = self.sends.release(token);
-                let Some(served) = self.links.get(&link).filter(|_| was_copied && self.common.sockets == Sockets::Best) else { return };
-                served.link.with(|session| session.socket_mut().set_lending(false));
-                (Some(link), WRITABLE)
+            Wake::Send { token, step } => {
+                let link = self.sends.link_of(token);
+                let mut guard = self.links.get(&link).map(|served| served.link.lock());
+                let socket = guard.as_mut().and_then(|guard| guard.as_mut()).map(|shared| shared.session.socket_mut());
+                (self.sends.note(token, step, socket).then_some(link), WRITABLE)
             }
         };
         if let Some(link) = link {
@@ -166,7 +158,6 @@ impl Worker {
             self.tidied = now;
             self.common.pushes.look(&self.common.reports);
             self.common.buffers.trim(now);
-            self.sends.spare.pop();
         }
     }
 }

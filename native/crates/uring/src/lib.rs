@@ -23,5 +23,5 @@ pub use arena::{Arena, REGION_BYTES};
 pub use driver::{Driver, Options};
 pub use engine::{Choice, Engine};
 pub use flight::{Flight, ForeignView, HEADER_WORDS, Operation, VIEW_WORDS};
-pub use reactor::{READABLE, Reactor, WRITABLE, Wake};
+pub use reactor::{READABLE, Reactor, Sending, WRITABLE, Wake};
 pub use signal::Signal;

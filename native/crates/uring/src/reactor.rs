@@ -2,7 +2,7 @@
 //!
 //! One call of the kernel submits and waits. Before Linux 6.15 a thread that sleeps in a ring
 //! counts as waiting for a drive, and an idle machine would look busy. There epoll watches the
-//! sockets and the ring.
+//! sockets and the ring. Without io_uring there is only epoll, and no transfer or send.
 //! Invariants: a transfer is reported once, when the kernel has let go of its memory. A watched
 //! descriptor may be reported without a reason, so it must not block.
 
@@ -40,15 +40,23 @@ pub enum Wake {
     Transferred { slot: usize, result: i64 },
     /// A watched descriptor is `READABLE` or `WRITABLE`.
     Ready { token: u64, events: u32 },
-    /// A socket has taken bytes. The kernel keeps their memory until `Released`.
-    Sent { token: u64, result: i32 },
-    /// The kernel needs the memory of a send no more.
-    Released { token: u64, was_copied: bool },
+    /// A zero-copy send has taken a step.
+    Send { token: u64, step: Sending },
+}
+
+/// The two steps of a zero-copy send.
+#[derive(Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Sending {
+    /// The socket has taken bytes. The kernel keeps their memory until `Released`.
+    Sent { result: i32 },
+    /// The kernel needs the memory no more.
+    Released { was_copied: bool },
 }
 
 /// See the module. It must stay on the thread that made it. Tokens are below 2^61.
 pub struct Reactor {
-    ring: IoUring,
+    ring: Option<IoUring>,
     /// With the signal of the ring. None: the ring watches the sockets.
     epoll: Option<(OwnedFd, Signal)>,
     flights: Box<[Flight]>,
@@ -65,16 +73,34 @@ impl Reactor {
         let (ring, _) = set_up(slots)?;
         // As in ring.rs: requests to a drive that hangs must not hold all threads of the kernel.
         let _ = ring.submitter().register_iowq_max_workers(&mut [slots, 0]);
+        let has_epoll = prefers_epoll || !ring.params().is_feature_no_iowait();
+        Self::new(Some(ring), slots, has_epoll)
+    }
+
+    /// It only watches descriptors.
+    pub fn without_ring() -> io::Result<Self> {
+        Self::new(None, 0, true)
+    }
+
+    fn new(ring: Option<IoUring>, slots: u32, has_epoll: bool) -> io::Result<Self> {
         let mut epoll = None;
-        if prefers_epoll || !ring.params().is_feature_no_iowait() {
+        if has_epoll {
             // SAFETY: the call makes a new descriptor, which is ours alone.
             let (fd, signal) = (unsafe { OwnedFd::from_raw_fd(outcome(libc::epoll_create1(libc::EPOLL_CLOEXEC))?) }, Signal::new()?);
-            ring.submitter().register_eventfd(signal.fd())?;
-            control(&fd, libc::EPOLL_CTL_ADD, signal.fd(), RING_TOKEN, READABLE)?;
+            if let Some(ring) = &ring {
+                ring.submitter().register_eventfd(signal.fd())?;
+                control(&fd, libc::EPOLL_CTL_ADD, signal.fd(), RING_TOKEN, READABLE)?;
+            }
             epoll = Some((fd, signal));
         }
         let flights = (0..slots).map(|_| Flight::default()).collect();
         Ok(Self { ring, epoll, flights, borrowed_count: 0, queued: VecDeque::new(), watched: BTreeMap::new() })
+    }
+
+    /// Whether it takes transfers and sends.
+    #[must_use]
+    pub fn has_ring(&self) -> bool {
+        self.ring.is_some()
     }
 
     /// Queues a read or a write of a direct file in a free slot.
@@ -104,6 +130,7 @@ impl Reactor {
     /// # Safety
     /// The bytes stay as they are until `Released`, and the socket stays open until `Sent`.
     pub unsafe fn send(&mut self, token: u64, fd: RawFd, bytes: &[u8]) {
+        assert!(self.has_ring(), "a send needs a ring");
         let send = opcode::SendZc::new(types::Fd(fd), bytes.as_ptr(), bytes.len() as u32);
         let entry = send.flags(libc::MSG_WAITALL | libc::MSG_NOSIGNAL).zc_flags(REPORT_USAGE).build();
         self.borrowed_count += 1;
@@ -159,7 +186,7 @@ impl Reactor {
     fn wait_by_epoll(&mut self, timeout: Option<Duration>, wakes: &mut Vec<Wake>) -> io::Result<()> {
         self.submit()?;
         // The signal of a ring can miss deferred work (ring.rs).
-        let is_due = self.has_work() || !self.ring.completion().is_empty();
+        let is_due = self.has_work() || self.ring.as_mut().is_some_and(|ring| !ring.completion().is_empty());
         let timeout_ms = if is_due { 0 } else { timeout.map_or(-1, |timeout| timeout.as_millis() as i32) };
         let Some((epoll, signal)) = &self.epoll else { return Ok(()) };
         let mut events = [libc::epoll_event { events: 0, u64: 0 }; 64];
@@ -178,13 +205,13 @@ impl Reactor {
     }
 
     fn has_work(&mut self) -> bool {
-        let submission = self.ring.submission();
+        let Some(submission) = self.ring.as_mut().map(IoUring::submission) else { return false };
         submission.taskrun() || submission.cq_overflow() || !submission.is_empty()
     }
 
     /// Returns how many entries wait in the ring.
     fn fill(&mut self) -> usize {
-        let mut submission = self.ring.submission();
+        let Some(mut submission) = self.ring.as_mut().map(IoUring::submission) else { return 0 };
         // SAFETY: the callers of `transfer` and `send` keep the memory that entries point to.
         while self.queued.front().is_some_and(|entry| unsafe { submission.push(entry) }.is_ok()) {
             self.queued.pop_front();
@@ -194,30 +221,30 @@ impl Reactor {
 
     /// False: the kernel is short of memory or of completion entries, or the wait has ended early.
     fn enter(&mut self, wanted: u32, flags: EnterFlags, timeout: Option<Duration>) -> io::Result<bool> {
-        let (count, time) = (self.ring.submission().len() as u32, timeout.map(types::Timespec::from));
+        let Some(ring) = &mut self.ring else { return Ok(false) };
+        let (count, time) = (ring.submission().len() as u32, timeout.map(types::Timespec::from));
         let arguments = time.as_ref().map(|time| types::SubmitArgs::new().timespec(time));
         let flags = if arguments.is_some() { flags | EnterFlags::EXT_ARG } else { flags };
         // SAFETY: as in `fill`, and the arguments outlive the call.
-        match unsafe { self.ring.submitter().enter(count, wanted, flags.bits(), arguments.as_ref()) } {
+        match unsafe { ring.submitter().enter(count, wanted, flags.bits(), arguments.as_ref()) } {
             Err(error) if matches!(error.raw_os_error(), Some(libc::EINTR | libc::ETIME | libc::EAGAIN | libc::EBUSY)) => Ok(false),
             result => result.map(|_| true),
         }
     }
 
     fn collect(&mut self, wakes: &mut Vec<Wake>) {
-        loop {
-            let Some(entry) = self.ring.completion().next() else { return };
+        while let Some(entry) = self.ring.as_mut().and_then(|ring| ring.completion().next()) {
             let (token, result) = (entry.user_data() >> KIND_BITS, entry.result());
             match entry.user_data() & ((1 << KIND_BITS) - 1) {
                 TRANSFER => self.advance(token as usize, result, wakes),
                 SEND => {
                     let is_notification = cqueue::notif(entry.flags());
                     if !is_notification {
-                        wakes.push(Wake::Sent { token, result });
+                        wakes.push(Wake::Send { token, step: Sending::Sent { result } });
                     }
                     if is_notification || !cqueue::more(entry.flags()) {
                         self.borrowed_count -= 1;
-                        wakes.push(Wake::Released { token, was_copied: is_notification && result < 0 });
+                        wakes.push(Wake::Send { token, step: Sending::Released { was_copied: is_notification && result < 0 } });
                     }
                 }
                 kind => {

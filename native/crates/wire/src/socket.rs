@@ -61,7 +61,7 @@ impl Input {
 }
 
 /// Output that the owner sends itself. It keeps the descriptor open until `close`.
-pub struct Lent {
+pub(crate) struct Lent {
     stream: Option<Arc<TcpStream>>,
     bytes: Vec<u8>,
 }
@@ -148,7 +148,7 @@ impl Socket {
     }
 
     /// The owner sends the result, and then calls `take_back`. `memory` takes the next output.
-    pub fn lend(&mut self, memory: impl FnOnce() -> Vec<u8>) -> Option<Lent> {
+    pub(crate) fn lend(&mut self, memory: impl FnOnce() -> Vec<u8>) -> Option<Lent> {
         let bytes = self.has_loan().then(|| std::mem::replace(&mut self.output, memory()))?;
         self.output.clear();
         (self.is_lent, self.is_blocked) = (true, true);
@@ -156,7 +156,7 @@ impl Socket {
     }
 
     /// The socket counts as writable then. It writes the rest itself, and finds out what is wrong.
-    pub fn take_back(&mut self, lent: &Lent, sent_bytes: usize) {
+    pub(crate) fn take_back(&mut self, lent: &Lent, sent_bytes: usize) {
         self.is_lent = false;
         self.is_lending &= sent_bytes > 0;
         if sent_bytes < lent.bytes.len() {

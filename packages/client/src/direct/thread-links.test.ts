@@ -26,8 +26,12 @@ async function warm(bed: ThreadBed, reader = bed.newReader(), stepBytes?: number
   return reader;
 }
 
-test.each([1, 4])("one stream spreads over %i threads, which start with it", patiently, async (count) => {
-  await using bed = await ThreadBed.open(count);
+test.each([
+  [1, undefined],
+  [4, undefined],
+  [2, "epoll"],
+] as const)("one stream spreads over %i threads, which start with it (%s)", patiently, async (count, sockets) => {
+  await using bed = await ThreadBed.open(count, { sockets });
   bed.store(content);
   const small = bed.newReader();
   for (let at = 0; at < 40; at++) (await small.read({ ino: inodeNumber(1, 0), seq: 1 }, ((at * 7) % 13) * mebi, 64 << 10)).release();
@@ -103,8 +107,10 @@ test.each(["sends too little", "closes"] as const)("a node that %s costs no byte
   await expect.poll(() => bed.lent.size, patiently).toBe(0);
 });
 
-test("pushes arrive whole through the threads, and come back from a node that does not read", patiently, async () => {
-  await using bed = await ThreadBed.open(4);
+const allSockets = [undefined, "epoll", "zeroCopy"] as const;
+
+test.each(allSockets)("pushes arrive whole, and come back from a node that does not read (%s)", patiently, async (sockets) => {
+  await using bed = await ThreadBed.open(4, { sockets });
   const [links, node] = [new BlockLinks(bed.linkParts), bed.nodes[0] as BedNode];
   const fragmentOf = (number: number): Uint8Array => random.subarray(number, number + (number % 3 === 0 ? 5_000 : 2 * mebi));
   let count = 0;

@@ -4,6 +4,7 @@
 import { CfsError, errnoByCode, inodeNumber, silentLogger } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";
 import { DataThreads, packedChunkAt, packedChunkCount, packOutputBytes, packSegmentSync } from "@cfs/native";
+import type { ThreadSockets } from "@cfs/native";
 import { addressOf, NetworkTransport, RpcServer } from "@cfs/rpc";
 import type { Connection, PayloadPool, ReceivedFrame } from "@cfs/rpc";
 import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
@@ -23,6 +24,10 @@ export interface BedNode {
   /** By token. */
   readonly pushed: Map<string, Uint8Array>;
   readonly connections: Connection[];
+}
+
+export interface ThreadBedOptions {
+  readonly sockets?: ThreadSockets | undefined;
 }
 
 const clusterId = "0a".repeat(16) as ClusterId;
@@ -51,13 +56,13 @@ export class ThreadBed {
     },
   };
 
-  private constructor(threadsMax: number) {
-    this.threads = new DataThreads(threadsMax);
+  private constructor(threadsMax: number, sockets?: ThreadSockets) {
+    this.threads = new DataThreads(threadsMax, sockets);
     this.#stack.defer(() => this.threads.close());
   }
 
-  static async open(threadsMax: number): Promise<ThreadBed> {
-    const [bed, secure] = [new ThreadBed(threadsMax), await SecureParts.create(clusterId)];
+  static async open(threadsMax: number, { sockets }: ThreadBedOptions = {}): Promise<ThreadBed> {
+    const [bed, secure] = [new ThreadBed(threadsMax, sockets), await SecureParts.create(clusterId)];
     const client = secure.client(await secure.credentials("client", "c"));
     bed.#transport = new NetworkTransport({ clock, pool: bed.#memory, security: () => client }, { isLocalPreferred: false });
     for (let count = 0; count < 3; count++) {
