@@ -7,6 +7,7 @@
 //!
 //! Invariants: no nonce is used twice with a key, and a key is replaced before the limit of its
 //! cipher. No content leaves `open` before its tag is verified.
+//! No close_notify is sent or required: HTTP/2 marks the end of each stream, so a cut one fails.
 
 use ring::aead::{self, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rustls::client::ClientConnectionData;
@@ -23,6 +24,8 @@ pub const SEALED_BYTES_MAX: usize = HEADER_BYTES + RECORD_BYTES + 256;
 /// AES-GCM allows 2^24.5 full records for one key. These are 128 GiB.
 const RECORDS_PER_KEY: u64 = 1 << 23;
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// Messages, warnings and empty records in a row. A new key costs the peer only 27 bytes.
+const IDLE_COUNT_MAX: usize = 32;
 
 const ALERT: u8 = 21;
 const HANDSHAKE: u8 = 22;
@@ -95,11 +98,20 @@ pub struct Records {
     is_update_due: bool,
     /// The start of a message of the handshake protocol.
     message: Vec<u8>,
+    /// Since the last data.
+    idle_count: usize,
 }
 
 impl Records {
     pub fn new(secrets: ExtractedSecrets, schedule: Schedule) -> Result<Self, Error> {
-        Ok(Self { schedule, sending: Keys::new(secrets.tx)?, receiving: Keys::new(secrets.rx)?, is_update_due: false, message: Vec::new() })
+        Ok(Self {
+            schedule,
+            sending: Keys::new(secrets.tx)?,
+            receiving: Keys::new(secrets.rx)?,
+            is_update_due: false,
+            message: Vec::new(),
+            idle_count: 0,
+        })
     }
 
     /// Appends the pieces as records.
@@ -169,14 +181,24 @@ impl Records {
         }
         let end = padded.iter().rposition(|&byte| byte != 0).ok_or_else(|| unexpected("a record without a type"))?;
         match (padded[end], &padded[..end]) {
-            (DATA, data) if self.message.is_empty() => return Ok(Some((length, data.len()))),
             (HANDSHAKE, part @ [_, ..]) => self.take_messages(part)?,
+            _ if !self.message.is_empty() => return Err(unexpected("another record inside a message")),
+            (DATA, []) => self.count_idle()?,
+            (DATA, data) => {
+                self.idle_count = 0;
+                return Ok(Some((length, data.len())));
+            }
             // A close_notify follows it.
-            (ALERT, &[_, description]) if AlertDescription::from(description) == AlertDescription::UserCanceled => {}
+            (ALERT, &[_, description]) if AlertDescription::from(description) == AlertDescription::UserCanceled => self.count_idle()?,
             (ALERT, &[_, description]) => return Err(Error::AlertReceived(description.into())),
             _ => return Err(unexpected("a record of a wrong type")),
         }
         Ok(Some((length, 0)))
+    }
+
+    fn count_idle(&mut self) -> Result<(), Error> {
+        self.idle_count += 1;
+        if self.idle_count > IDLE_COUNT_MAX { Err(unexpected("too many records without data")) } else { Ok(()) }
     }
 
     fn take_messages(&mut self, part: &[u8]) -> Result<(), Error> {
@@ -201,6 +223,7 @@ impl Records {
                 _ => return Err(unexpected("a wrong message after the handshake")),
             }
             self.message.drain(..length);
+            self.count_idle()?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::handshake::Handshake;
-use crate::tls::{client_config, no_name, server_config};
+use crate::tls::{client_config, no_name, provider, server_config};
 use crate::{Credentials, tls_client, tls_server};
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair};
 use rustls::{ClientConnection, Connection, ServerConnection};
@@ -39,7 +39,9 @@ fn connect(seed: &mut u64) -> (Records, Connection, Vec<u8>) {
     let (key, chain) = key_and_chain();
     let credentials = Credentials { key: &key, chain: &chain };
     let (mut own, mut peer): (Handshake, Connection) = if below(seed, 2) == 0 {
-        let config = Arc::new(client_config(Some(&credentials)).unwrap());
+        let mut one_cipher = provider().as_ref().clone();
+        one_cipher.cipher_suites = vec![one_cipher.cipher_suites[below(seed, 3)]];
+        let config = Arc::new(client_config(Some(&credentials), Arc::new(one_cipher)).unwrap());
         (tls_server(&credentials).unwrap(), ClientConnection::new(config, no_name()).unwrap().into())
     } else {
         let mut config = server_config(&credentials).unwrap();
@@ -93,8 +95,10 @@ fn open_all(records: &mut Records, input: &mut Vec<u8>) -> (Vec<u8>, Option<Erro
 
 #[test]
 fn both_directions_agree_with_rustls_across_new_keys() {
-    for mut seed in 0..16 {
+    let mut ciphers = std::collections::BTreeSet::new();
+    for mut seed in 0..32 {
         let (mut records, mut peer, mut input) = connect(&mut seed);
+        ciphers.insert(u16::from(peer.negotiated_cipher_suite().unwrap().suite()));
         for _ in 0..12 {
             let lengths = [0; 3].map(|_| [0, 1, RECORD_BYTES, below(&mut seed, 40_000)][below(&mut seed, 4)]);
             let pieces = lengths.map(|length| (0..length).map(|_| below(&mut seed, 3) as u8).collect::<Vec<_>>());
@@ -114,6 +118,7 @@ fn both_directions_agree_with_rustls_across_new_keys() {
         collect(&mut peer, &mut input);
         assert_eq!(open_all(&mut records, &mut input).1, Some(Error::AlertReceived(AlertDescription::CloseNotify)));
     }
+    assert_eq!(ciphers.len(), 3);
 }
 
 /// Two ends of ours.
@@ -175,5 +180,95 @@ fn wrong_contents_of_a_peer_with_the_key_cause_no_panic() {
             errors.insert(text);
         }
     }
-    assert_eq!(errors.len(), 4, "{errors:?}");
+    assert_eq!(errors.len(), 5, "{errors:?}");
+}
+
+/// Each of `plain` has the content of a record, its type and its padding.
+fn seal_plain(records: &mut Records, plain: &[&[u8]], bytes: &mut Vec<u8>) {
+    for (&last, start) in plain.iter().filter_map(|record| record.split_last()) {
+        records.sending.seal(last, bytes, |output| output.extend(start)).unwrap();
+    }
+}
+
+/// What a client makes of such records.
+fn open_plain(plain: &[&[u8]]) -> (Vec<u8>, Option<Error>) {
+    let ([mut client, mut server], mut bytes) = (pair(), Vec::new());
+    seal_plain(&mut server, plain, &mut bytes);
+    open_all(&mut client, &mut bytes)
+}
+
+#[test]
+fn padding_is_removed_and_counts_for_the_limit() {
+    let padded = |length: usize| [&[7, 0, DATA][..], &vec![0; length - 3]].concat();
+    assert_eq!(open_plain(&[&padded(4), &padded(RECORD_BYTES + 1)]), (vec![7, 0, 7, 0], None));
+    for length in [RECORD_BYTES + 2, SEALED_BYTES_MAX] {
+        assert_eq!(open_plain(&[&padded(length)]), (Vec::new(), Some(Error::PeerSentOversizedRecord)));
+    }
+}
+
+const USER_CANCELED: &[u8] = &[1, 90, ALERT];
+
+#[test]
+fn a_message_may_span_records_with_nothing_between_them() {
+    let update = [KEY_UPDATE, 0, 0, 1, 1];
+    for cut in 1..update.len() {
+        let [start, end] = [&update[..cut], &update[cut..]].map(|part| [part, &[HANDSHAKE]].concat());
+        let ([mut client, mut server], mut bytes) = (pair(), Vec::new());
+        seal_plain(&mut server, &[&start, &end], &mut bytes);
+        server.update_own_key(&mut Vec::new()).unwrap();
+        seal_plain(&mut server, &[&[7, DATA]], &mut bytes);
+        assert_eq!((open_all(&mut client, &mut bytes), client.is_update_due), ((vec![7], None), true));
+        for between in [&[7, DATA][..], &[DATA], USER_CANCELED, &[1, 0, ALERT]] {
+            assert_eq!(open_plain(&[&start, between, &end]), (Vec::new(), Some(unexpected("another record inside a message"))));
+        }
+    }
+    assert!(open_plain(&[&[&update[..], &[NEW_SESSION_TICKET, HANDSHAKE]].concat()]).1.is_some());
+}
+
+#[test]
+fn records_without_data_are_limited() {
+    for idle in [None, Some(&[DATA][..]), Some(USER_CANCELED), Some(&[NEW_SESSION_TICKET, 0, 0, 0, HANDSHAKE])] {
+        let ([mut client, mut server], mut bytes) = (pair(), Vec::new());
+        for count in [IDLE_COUNT_MAX, IDLE_COUNT_MAX, IDLE_COUNT_MAX + 1] {
+            (0..count).for_each(|_| match idle {
+                Some(record) => seal_plain(&mut server, &[record], &mut bytes),
+                None => server.update_own_key(&mut bytes).unwrap(),
+            });
+            seal_plain(&mut server, &[&[7, DATA]], &mut bytes);
+        }
+        assert_eq!(open_all(&mut client, &mut bytes), (vec![7, 7], Some(unexpected("too many records without data"))));
+    }
+}
+
+#[test]
+fn a_damaged_handshake_fails_or_agrees_on_its_keys() {
+    let ((key, chain), mut failed_count) = (key_and_chain(), 0);
+    'seeds: for mut seed in 0..600 {
+        let mut ends = [tls_client(None), tls_server(&Credentials { key: &key, chain: &chain })].map(Result::unwrap);
+        let (mut bytes, damaged_step) = (Vec::new(), below(&mut seed, 3));
+        ends[0].advance(&mut bytes).unwrap();
+        for (step, turn) in [1, 0, 1].into_iter().enumerate() {
+            let mut input = std::mem::take(&mut bytes);
+            if step == damaged_step {
+                let end = [12, input.len()][below(&mut seed, 2)];
+                input[below(&mut seed, end)] ^= 1 << below(&mut seed, 8);
+            }
+            while !ends[turn].is_complete() {
+                match ends[turn].push(&input[..input.len().min(HEADER_BYTES + below(&mut seed, 200))], &mut bytes) {
+                    Ok(0) => break,
+                    Ok(count) => drop(input.drain(..count)),
+                    Err(_) => {
+                        failed_count += 1;
+                        continue 'seeds;
+                    }
+                }
+            }
+        }
+        if ends.iter().all(Handshake::is_complete) {
+            let [mut client, mut server] = ends.map(|end| end.finish().unwrap().0);
+            seal_plain(&mut client, &[&[7, DATA]], &mut bytes);
+            assert_eq!(open_all(&mut server, &mut bytes), (vec![7], None));
+        }
+    }
+    assert!((300..600).contains(&failed_count), "{failed_count}");
 }

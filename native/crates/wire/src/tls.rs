@@ -38,7 +38,7 @@ impl Credentials<'_> {
 
 /// The fastest cipher comes first. It is as strong as the keys of the curve P-256.
 #[allow(deprecated, reason = "ring has no post-quantum key exchange; docs/adr/0009 accepts that")]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     let cipher_suites =
         vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_AES_256_GCM_SHA384, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256];
     Arc::new(CryptoProvider { cipher_suites, ..ring::default_provider() })
@@ -50,7 +50,7 @@ pub fn tls_server(credentials: &Credentials) -> Result<Handshake, Error> {
 }
 
 pub fn tls_client(credentials: Option<&Credentials>) -> Result<Handshake, Error> {
-    Ok(Handshake::new(Side::Client(UnbufferedClientConnection::new(Arc::new(client_config(credentials)?), no_name())?)))
+    Ok(Handshake::new(Side::Client(UnbufferedClientConnection::new(Arc::new(client_config(credentials, provider())?), no_name())?)))
 }
 
 /// Certificates name nodes and not hosts, so the client asks for no name.
@@ -71,8 +71,7 @@ pub(crate) fn server_config(credentials: &Credentials) -> Result<ServerConfig, E
     Ok(config)
 }
 
-pub(crate) fn client_config(credentials: Option<&Credentials>) -> Result<ClientConfig, Error> {
-    let provider = provider();
+pub(crate) fn client_config(credentials: Option<&Credentials>, provider: Arc<CryptoProvider>) -> Result<ClientConfig, Error> {
     let proof = Arc::new(KeyProof(provider.signature_verification_algorithms));
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13])?;
     let builder = builder.dangerous().with_custom_certificate_verifier(proof);
