@@ -130,6 +130,28 @@ fn no_thread_answers_after_a_recall_or_after_the_permit() {
 }
 
 #[test]
+fn an_invalidation_finds_a_read_whose_permit_has_expired() {
+    let (mut reads, _) = waiting();
+    assert!(reads.sweep(201.0, 50.0));
+    reads.notifies(&invalidation(5));
+    assert_returned(&mut reads);
+}
+
+#[test]
+fn no_damaged_request_or_notification_gives_wrong_bytes_or_a_panic() {
+    for (at, byte) in (0..80).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+        let ((mut reads, _), mut read, mut notice) = (table(), request(15, 9, 1500, 1200), invalidation(6).repeat(2));
+        (read[at], notice[at]) = (byte, byte);
+        assert!(!reads.takes(&read[..at], || 0.0));
+        reads.takes(&read, || 0.0);
+        reads.notifies(&notice);
+        for answer in due(&mut reads) {
+            assert_eq!(write(&answer, 2.0)[16..], content(answer.request.range()));
+        }
+    }
+}
+
+#[test]
 fn a_recall_waits_for_a_thread_that_is_writing() {
     let (mut reads, _) = waiting();
     let (answer, (sender, events)) = (due(&mut reads).remove(0), mpsc::channel());

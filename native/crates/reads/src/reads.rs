@@ -103,7 +103,8 @@ impl Reads {
     /// Sees notifications before the kernel does. No page is filled after its file was invalidated.
     pub fn notifies(&mut self, mut messages: &[u8]) {
         // fuse_out_header and fuse_notify_inval_inode_out: | length 4 | code 4 | zero 8 | node 8 |
-        while !self.permits.is_empty()
+        // A READ can outlast its permit.
+        while (!self.permits.is_empty() || self.ahead.is_busy())
             && let Some(message) = messages.split_off(..(field(messages, 0) as u32 as usize).max(1))
         {
             if field(message, 4) as u32 == INVALIDATE_INODE {
