@@ -1,5 +1,6 @@
 /**
  * Endpoints of libfabric (crates/fabric). A source offers payloads, and a reader fetches them.
+ * Each has a thread, which does all work for each byte, and reports it as news.
  *
  * Invariant: an endpoint keeps every buffer alive that native code still uses. After an error its
  * owner must close it.
@@ -18,20 +19,29 @@ export interface FabricOptions {
   readonly windowBytes: number;
 }
 
+export interface FabricNews {
+  /** Those of the next payloads, in their order. */
+  readonly offers: readonly Uint8Array[];
+  /** So many more fetches have finished with the right bytes. */
+  readonly fetchedCount: number;
+  /** Of shm: this end leaves the provider alone until `takeTurn`. A reader has the first turn. */
+  readonly hasTurnEnded: boolean;
+}
+
 interface FabricBinding {
-  isWatched(): boolean;
   address(): Buffer;
   connect(address: Uint8Array): void;
-  offer(views: readonly Uint8Array[], isLent: boolean, isVerified: boolean, output: Uint8Array): number;
-  retire(): void;
+  offer(views: readonly Uint8Array[], isLent: boolean, isVerified: boolean): void;
+  retire(count: number): void;
   fetch(offer: Uint8Array, target: Uint8Array): void;
-  progress(): number;
+  takeTurn(): void;
+  takeNews(): FabricNews;
   close(): void;
 }
 
 interface Addon {
   fabricLoad(): void;
-  readonly FabricBinding: new (options: FabricOptions, onReady: () => void) => FabricBinding;
+  readonly FabricBinding: new (options: FabricOptions, onNews: () => void) => FabricBinding;
 }
 
 /** libfabric takes these settings only from the environment. Those of the operator go first. */
@@ -51,8 +61,6 @@ const settings: Readonly<Record<string, string>> = {
   FI_OFI_RXM_MSG_RX_SIZE: "16",
 };
 
-const offerBytes: Uint8Array = new Uint8Array(512);
-
 function call<Result>(work: () => Result): Result {
   try {
     return work();
@@ -69,16 +77,13 @@ export function loadFabric(): void {
 
 export class FabricEndpoint {
   readonly address: Buffer;
-  /** False: the provider has no descriptor, so `onReady` is never called. */
-  readonly isWatched: boolean;
   readonly #binding: FabricBinding;
   readonly #pinned: (readonly Uint8Array[])[] = [];
 
-  /** `onReady` must call `progress`. */
-  constructor(options: FabricOptions, onReady: () => void) {
-    this.#binding = call(() => new (loadAddon() as Addon).FabricBinding(options, onReady));
+  /** `onNews` must call `takeNews`. */
+  constructor(options: FabricOptions, onNews: () => void) {
+    this.#binding = call(() => new (loadAddon() as Addon).FabricBinding(options, onNews));
     this.address = this.#binding.address();
-    this.isWatched = this.#binding.isWatched();
   }
 
   /** The offers that are not retired, or the fetches that have not finished. */
@@ -86,40 +91,45 @@ export class FabricEndpoint {
     return this.#pinned.length;
   }
 
+  /** Starts the thread. */
   connect(address: Uint8Array): void {
     call(() => this.#binding.connect(address));
   }
 
   /**
-   * Returns the offer, which is valid until the next call, or null if the window is full. With
-   * `isLent` the peer reads the views themselves. Those get no checksum with `isVerified`.
+   * The news bring the offer when the window has space. The views are borrowed until it is retired,
+   * or until `close`. With `isLent` the peer reads the views themselves. Those get no checksum with
+   * `isVerified`.
    */
-  offer(views: readonly Uint8Array[], isLent: boolean, isVerified = false): Uint8Array | null {
-    const lengthBytes = call(() => this.#binding.offer(views, isLent, isVerified, offerBytes));
-    if (lengthBytes === 0) return null;
-    this.#pinned.push(views);
-    return offerBytes.subarray(0, lengthBytes);
+  offer(views: readonly Uint8Array[], isLent: boolean, isVerified = false): void {
+    call(() => this.#binding.offer(views, isLent, isVerified));
+    this.#pinned.push([...views]);
   }
 
-  /** Ends the oldest offer. */
-  retire(): void {
-    this.#binding.retire();
-    this.#pinned.shift();
+  /** Ends the oldest offers. The news must have brought them. */
+  retire(count: number): void {
+    this.#binding.retire(count);
+    this.#pinned.splice(0, count);
   }
 
-  /** `target` is borrowed until `progress` has counted it, or until `close`. */
+  /** `target` is borrowed until the news have counted it, or until `close`. */
   fetch(offer: Uint8Array, target: Uint8Array): void {
     call(() => this.#binding.fetch(offer, target));
     this.#pinned.push([target]);
   }
 
-  /** Lets the provider work. Returns how many fetches have finished with the right bytes. */
-  progress(): number {
-    const count = call(() => this.#binding.progress());
-    this.#pinned.splice(0, count);
-    return count;
+  takeTurn(): void {
+    this.#binding.takeTurn();
   }
 
+  /** Throws if the thread has met a failure. */
+  takeNews(): FabricNews {
+    const news = call(() => this.#binding.takeNews());
+    this.#pinned.splice(0, news.fetchedCount);
+    return news;
+  }
+
+  /** It waits for the thread, so no buffer is in use afterwards. */
   close(): void {
     this.#binding.close();
     this.#pinned.length = 0;

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Runs the tests of this folder under ThreadSanitizer. It needs io_uring and micromamba, on x86-64.
+# Runs the tests of Cargo.toml under ThreadSanitizer. It needs io_uring, libfabric and
+# micromamba, on x86-64.
 #
 # The standard library is built again, because the sanitizer must see its locks. conda-forge has its
 # sources, and the nghttp2 that the node binary provides otherwise.

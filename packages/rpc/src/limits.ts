@@ -53,9 +53,12 @@ export const limits = {
   localReadBytes: 65_536,
   /** A smaller payload takes the stream, because an offer and its answer would cost more. */
   offerBytesMin: 65_536,
-  /** The registered memory of a sending lane. It holds the largest payload. */
-  laneWindowBytes: 4_194_304,
-  /** Lanes of one process. Their windows can lock 1 GiB. Further connections use TCP. */
+  /**
+   * The registered memory of a sending lane. It holds two of the largest payloads, so one is
+   * encrypted while the peer reads the other.
+   */
+  laneWindowBytes: 8_388_608,
+  /** Lanes of one process. Each has a thread, and their windows can lock 2 GiB. Others use TCP. */
   lanesMax: 256,
   /** Characters of a peer's reason that logs and reports repeat. */
   reasonLengthMax: 200,

@@ -4,12 +4,12 @@
 
 use crate::Result;
 use ring::rand::{SystemRandom, generate};
-use std::cell::{OnceCell, RefCell};
-use std::collections::HashSet;
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::os::fd::RawFd;
 use std::ptr;
-use std::sync::OnceLock;
+use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 type Raw = *mut c_void;
 
@@ -38,20 +38,37 @@ unsafe extern "C" {
 }
 
 const ADDRESS_BYTES_MAX: usize = 256;
-/// One call of `progress` asks the provider at most this often, so that the event loop goes on.
+/// One call of `progress` asks the provider at most this often, so that its lane can close.
 const ROUNDS_MAX: usize = 64;
 
-thread_local! {
-    /// The addresses of the open endpoints. shm does not map the queue of a peer in the same
-    /// process again, so a call would crash after that peer has closed.
-    static OPEN: RefCell<HashSet<Vec<u8>>> = RefCell::default();
+type Addresses = BTreeSet<Vec<u8>>;
+
+/// Of the open endpoints of shm. It does not map the queue of a peer in the same process again, so
+/// a call would crash if that peer closed before or during it.
+static OPEN: RwLock<Addresses> = RwLock::new(BTreeSet::new());
+static LIBRARY: RwLock<()> = RwLock::new(());
+
+/// The library frees its providers when the process exits. That waits for the result of this call.
+pub(crate) fn hold_library() -> RwLockReadGuard<'static, ()> {
+    LIBRARY.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+extern "C" fn halt_threads() {
+    std::mem::forget(LIBRARY.write());
 }
 
 /// Loads the library once. That can take half a second.
 pub fn load() -> Result<()> {
     static LOADED: OnceLock<Result<()>> = OnceLock::new();
-    // SAFETY: the call runs once, and returns null or a C string.
-    LOADED.get_or_init(|| unsafe { cfs_fi_load().as_ref().map_or(Ok(()), |why| Err(CStr::from_ptr(why).to_string_lossy().into())) }).clone()
+    // SAFETY: the call runs once, and returns null or a C string. The handler takes only a lock.
+    let load = || unsafe {
+        if let Some(why) = cfs_fi_load().as_ref() {
+            return Err(CStr::from_ptr(why).to_string_lossy().into());
+        }
+        libc::atexit(halt_threads);
+        Ok(())
+    };
+    LOADED.get_or_init(load).clone()
 }
 
 fn check(result: c_int, what: &str) -> Result<usize> {
@@ -62,6 +79,7 @@ fn check(result: c_int, what: &str) -> Result<usize> {
 pub struct Endpoint {
     raw: Raw,
     address: Vec<u8>,
+    is_shm: bool,
     peer_in_process: OnceCell<Vec<u8>>,
 }
 
@@ -77,16 +95,19 @@ impl Endpoint {
     /// `node` is the own address in the provider's notation. If it is empty, the provider chooses.
     pub fn open(provider: &str, node: &str) -> Result<Self> {
         load()?;
+        let is_shm = provider == "shm";
         let [provider, node] = [provider, node].map(|text| CString::new(text).map_err(|error| error.to_string()));
         let mut raw = ptr::null_mut();
         // SAFETY: the library is loaded, and both strings live until the call returns.
         check(unsafe { cfs_fi_open(provider?.as_ptr(), node?.as_ptr(), &mut raw) }, "cannot open an endpoint")?;
-        let mut endpoint = Self { raw, address: vec![0; ADDRESS_BYTES_MAX], peer_in_process: OnceCell::new() };
+        let mut endpoint = Self { raw, address: vec![0; ADDRESS_BYTES_MAX], is_shm, peer_in_process: OnceCell::new() };
         let mut length = ADDRESS_BYTES_MAX;
         // SAFETY: the endpoint is open, and the buffer has `length` bytes.
         check(unsafe { cfs_fi_address(raw, endpoint.address.as_mut_ptr(), &mut length) }, "the endpoint has no address")?;
         endpoint.address.truncate(length);
-        OPEN.with_borrow_mut(|open| open.insert(endpoint.address.clone()));
+        if endpoint.is_shm() {
+            OPEN.write().unwrap_or_else(PoisonError::into_inner).insert(endpoint.address.clone());
+        }
         Ok(endpoint)
     }
 
@@ -94,8 +115,12 @@ impl Endpoint {
         &self.address
     }
 
+    pub(crate) fn is_shm(&self) -> bool {
+        self.is_shm
+    }
+
     /// It becomes readable when the provider has work. shm and EFA have none.
-    pub fn descriptor(&self) -> Option<RawFd> {
+    pub(crate) fn descriptor(&self) -> Option<RawFd> {
         // SAFETY: the endpoint is open.
         Some(unsafe { cfs_fi_descriptor(self.raw) }).filter(|&fd| fd >= 0)
     }
@@ -105,7 +130,8 @@ impl Endpoint {
         if address.len() != self.address.len() || address.get(..2) != self.address.get(..2) {
             return Err("the peer has another kind of address".into());
         }
-        if address.starts_with(b"fi_ns:") && OPEN.with_borrow(|open| open.contains(address)) {
+        let open = OPEN.read().unwrap_or_else(PoisonError::into_inner);
+        if open.contains(address) {
             self.peer_in_process.get_or_init(|| address.to_vec());
         }
         let mut padded = address.to_vec();
@@ -115,9 +141,11 @@ impl Endpoint {
         check(unsafe { cfs_fi_connect(self.raw, padded.as_ptr()) }, "cannot use the address of the peer").map(drop)
     }
 
-    fn check_peer(&self) -> Result<()> {
-        let is_gone = self.peer_in_process.get().is_some_and(|peer| !OPEN.with_borrow(|open| open.contains(peer)));
-        if is_gone { Err("the peer has closed its endpoint".into()) } else { Ok(()) }
+    /// A peer in this process stays open as long as the result lives.
+    fn hold_peer(&self) -> Result<Option<RwLockReadGuard<'static, Addresses>>> {
+        let Some(peer) = self.peer_in_process.get() else { return Ok(None) };
+        let open = OPEN.read().unwrap_or_else(PoisonError::into_inner);
+        if open.contains(peer) { Ok(Some(open)) } else { Err("the peer has closed its endpoint".into()) }
     }
 
     /// With `is_for_peer` the peer may read the bytes. Without it, own reads may fill them.
@@ -138,7 +166,7 @@ impl Endpoint {
     /// # Safety
     /// `target` lies in `region`, which lives until the read has finished or `stop` was called.
     pub(crate) unsafe fn read(&self, target: *mut [u8], region: &Region, address: u64, key: u64, id: usize) -> Result<bool> {
-        self.check_peer()?;
+        let _peer = self.hold_peer()?;
         // SAFETY: the endpoint is open, and the caller keeps the target.
         let result = unsafe { cfs_fi_read(self.raw, target.cast(), target.len(), region.raw, address, key, id) };
         Ok(check(result, "cannot begin a read")? == 1)
@@ -146,7 +174,7 @@ impl Endpoint {
 
     /// Lets the provider work, and reports the id of each finished read.
     pub(crate) fn progress(&self, mut on_finished: impl FnMut(usize)) -> Result<()> {
-        self.check_peer()?;
+        let _peer = self.hold_peer()?;
         let mut ids = [0; 64];
         for _ in 0..ROUNDS_MAX {
             // SAFETY: the endpoint is open, and an entry of its queue has the size of a pointer.
@@ -165,6 +193,7 @@ impl Endpoint {
     /// # Safety
     /// Afterwards the caller only drops the regions and the endpoint.
     pub(crate) unsafe fn stop(&mut self) {
+        OPEN.write().unwrap_or_else(PoisonError::into_inner).remove(&self.address);
         // SAFETY: the endpoint is open.
         unsafe { cfs_fi_stop(self.raw) }
     }
@@ -172,9 +201,11 @@ impl Endpoint {
 
 impl Drop for Endpoint {
     fn drop(&mut self) {
-        OPEN.with_borrow_mut(|open| open.remove(&self.address));
         // SAFETY: nothing uses the pointer afterwards.
-        unsafe { cfs_fi_free(self.raw) }
+        unsafe {
+            self.stop();
+            cfs_fi_free(self.raw);
+        }
     }
 }
 

@@ -37,3 +37,26 @@ impl Offer {
         (is_bounded && spans.iter().map(|span| span.length).sum::<usize>() == length).then_some(Self { proof, spans })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_changed_offer_leads_outside_its_target_or_to_a_panic() {
+        let offer = |lengths: &[usize]| {
+            Offer { proof: [1; 16], spans: lengths.iter().map(|&length| Span { address: 2, key: 3, length }).collect() }.encode()
+        };
+        let good = offer(&[1, 299, 700]);
+        for (at, byte) in (0..good.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+            let mut changed = good.clone();
+            changed[at] = byte;
+            let is_wrong = changed != good && at >= 16 && (at - 16) % 24 >= 16;
+            assert!(Offer::decode(&changed[..at], 1000).is_none());
+            assert_eq!(Offer::decode(&changed, 1000).map(|offer| offer.encode()), (!is_wrong).then_some(changed));
+        }
+        for lengths in [&[usize::MAX, 1001][..], &[0, 1000], &[50; 20]] {
+            assert!(Offer::decode(&offer(lengths), 1000).is_none());
+        }
+    }
+}

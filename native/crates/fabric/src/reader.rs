@@ -36,6 +36,10 @@ impl Reader {
         &self.endpoint
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.fetches.is_empty()
+    }
+
     /// Queues a payload for the next `progress`.
     ///
     /// # Safety

@@ -5,19 +5,18 @@
 //! Why a copy: providers go on with a read after its region has closed. A peer that reports a read
 //! as finished too early would get whatever the buffer holds next.
 
-use crate::Result;
 use crate::endpoint::{Endpoint, Region};
 use crate::offer::{Offer, SPANS_MAX, Span};
 use crate::proof::{NO_PROOF, Prover, checksum};
 use crate::window::Window;
-use std::cell::RefCell;
+use crate::{Result, lock};
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Mutex;
 
-thread_local! {
-    /// Encryption works in place, and a device can read the window at any time. So it happens here.
-    static SCRATCH: RefCell<Vec<u8>> = RefCell::default();
-}
+/// Encryption works in place, and a device can read the window at any time. So it happens in one of
+/// these. There are only as many as sources have encrypted at the same time.
+static SCRATCHES: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
 
 enum Place {
     Window(Range<usize>),
@@ -45,17 +44,23 @@ impl Source {
         &self.endpoint
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.offered.is_empty()
+    }
+
     /// Copies a payload into the window, and returns its offer. None: the window is full.
     pub fn offer(&mut self, pieces: &[&[u8]]) -> Result<Option<Vec<u8>>> {
         let length = pieces.iter().map(|piece| piece.len()).sum();
         let Some(begin) = self.free_place(length) else { return Ok(None) };
         let target = &mut self.window.bytes()[begin..begin + length];
         let proof = if self.prover.encrypts() {
-            SCRATCH.with_borrow_mut(|scratch| {
-                scratch.clear();
-                pieces.iter().for_each(|piece| scratch.extend_from_slice(piece));
-                self.prover.seal(scratch).inspect(|_| target.copy_from_slice(scratch))
-            })
+            let mut scratch = lock(&SCRATCHES).pop().unwrap_or_default();
+            scratch.clear();
+            scratch.reserve_exact(length);
+            pieces.iter().for_each(|piece| scratch.extend_from_slice(piece));
+            let proof = self.prover.seal(&mut scratch).inspect(|_| target.copy_from_slice(&scratch));
+            lock(&SCRATCHES).push(scratch);
+            proof
         } else {
             let mut at = 0;
             for piece in pieces {
@@ -113,6 +118,7 @@ impl Source {
 
 impl Drop for Source {
     fn drop(&mut self) {
+        lock(&SCRATCHES).pop();
         // SAFETY: only the fields are dropped afterwards.
         unsafe { self.endpoint.stop() }
     }

@@ -4,9 +4,9 @@
  */
 import { deepStrictEqual } from "node:assert";
 import { fork } from "node:child_process";
-import { hash } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import type { CfsError, Clock } from "@cfs/core";
 import { FabricEndpoint } from "@cfs/native";
@@ -26,7 +26,7 @@ vi.setConfig({ testTimeout: 120_000 });
 const pool = new StrictPool();
 let stack = new AsyncDisposableStack();
 
-/** Polls use the machine's time. The checks of lanes wait for `pass`. */
+/** Short waits use the machine's time. The checks of lanes wait for `pass`. */
 const checks = new Set<() => void>();
 let nowMs = 0;
 const clock: Clock = {
@@ -52,6 +52,10 @@ afterEach(async () => {
 
 function mappedFiles(pid: number | undefined): string[] {
   return readFileSync(`/proc/${pid}/maps`, "latin1").match(/\/dev\/shm\/cfs-fabric-\w+/g) ?? [];
+}
+
+function laneThreadCount(): number {
+  return readdirSync("/proc/self/task").filter((id) => readFileSync(`/proc/self/task/${id}/comm`, "latin1") === "cfs-lane\n").length;
 }
 
 async function serve(options: TransportOptions) {
@@ -113,7 +117,7 @@ test.skipIf(existsSync("/sys/class/infiniband"))("without an RDMA device, auto d
 describe.each(["shm", "tcp"] as const)("provider %s", (provider) => {
   test("an endpoint that dies at any call loses no frame, and a new lane opens", async () => {
     const client = await connect(await serve({ provider }), { provider });
-    for (const name of ["progress", "fetch", "offer"] as const) {
+    for (const name of ["takeNews", "fetch", "offer"] as const) {
       for (const count of [1, 2, 5, 14]) {
         const real = Reflect.get(FabricEndpoint.prototype, name);
         let left = count;
@@ -145,10 +149,10 @@ describe.each(["shm", "tcp"] as const)("provider %s", (provider) => {
     expect(useOf(client).why).toContain("wrong bytes");
   });
 
-  test("the stream takes over when the provider hangs", async () => {
+  test.each(["offer", "fetch"] as const)("the stream takes over when no %s ends", async (name) => {
     const client = await connect(await serve({ provider }), { provider });
     await untilFabric(client);
-    vi.spyOn(FabricEndpoint.prototype, "progress").mockReturnValue(0);
+    vi.spyOn(FabricEndpoint.prototype, name).mockReturnValue();
     using _time = setInterval(() => pass(1), 10);
     expect(await client.round()).toBeNull();
     expect(useOf(client).transport).toBe("tcp");
@@ -164,6 +168,46 @@ describe.each(["shm", "tcp"] as const)("provider %s", (provider) => {
     while (pool.out.size > 0 || useOf(client).transport !== "tcp") await setImmediate();
     client.connection.resume();
     expect(await round).toBeNull();
+  });
+
+  test("two large fragments are under way at once, and the largest payloads take the lane", async () => {
+    const client = await connect(await serve({ provider }), { provider });
+    await untilFabric(client);
+    const [{ connection }, beforeBytes, came] = [client, useOf(client).fabricBytes, [] as string[]];
+    connection.onFrames = (frames) => {
+      for (const { payload } of frames) {
+        came.push(hash("sha1", payload));
+        pool.release(payload);
+      }
+    };
+    const payloads = [4096, 3844, 3844, 4096, 4096, 64, 4096].map((kibi) => randomBytes(kibi << 10));
+    const send = (payload: Buffer): Promise<void> =>
+      new Promise((resolve) => connection.send({ head: Buffer.alloc(1), payload: [payload] }, resolve));
+    // A large payload brings back all credit.
+    await Promise.all(payloads.slice(0, 1).map(send));
+    while (came.length === 0 || pool.out.size > 0) await setImmediate();
+    const held = vi.spyOn(FabricEndpoint.prototype, "fetch").mockReturnValue();
+    const sent = Promise.all(payloads.slice(1).map(send));
+    while (held.mock.calls.length < 2) await setImmediate();
+    const [reader, calls] = [held.mock.contexts[0] as FabricEndpoint, [...held.mock.calls]];
+    held.mockRestore();
+    for (const words of calls) reader.fetch(...words);
+    await sent;
+    while (came.length < payloads.length) await setImmediate();
+    expect(came).toEqual(payloads.map((payload) => hash("sha1", payload)));
+    expect(useOf(client).fabricBytes - beforeBytes).toBeGreaterThanOrEqual(2 * Buffer.concat(payloads).length);
+  });
+
+  test("each end has a thread, and frames that wait for it come back when the stream ends", async () => {
+    const { child, port } = await spawn({ provider });
+    const client = await connect({ port }, { provider });
+    await untilFabric(client);
+    expect(laneThreadCount()).toBe(2);
+    vi.spyOn(FabricEndpoint.prototype, "offer").mockReturnValue();
+    const round = client.round();
+    child.kill("SIGKILL");
+    expect([(await round)?.code, client.borrowedCount]).toEqual(["UNREACHABLE", 0]);
+    await expect.poll(laneThreadCount, { timeout: 60_000 }).toBe(0);
   });
 
   test("idle lanes close, and open again", async () => {
@@ -246,7 +290,7 @@ describe("a hostile peer", () => {
     const seen = Buffer.alloc(probeBytes);
     reader.fetch(await bodyOf("probe"), seen);
     await expect(async () => {
-      while (reader.progress() === 0) await setImmediate();
+      while (reader.takeNews().fetchedCount === 0) await setImmediate();
     }).rejects.toThrow("wrong bytes");
     return seen;
   }

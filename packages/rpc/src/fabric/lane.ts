@@ -2,8 +2,7 @@
  * One end of a lane: the pair of endpoints that carries payloads in one direction of one
  * connection.
  *
- * The event loop watches the completion queue where the provider has a descriptor. A timer polls in
- * addition, but only while a transfer is under way. shm is never polled (see receiver.ts).
+ * Each end has a thread for the provider and the bytes. The event loop keeps order and credits.
  */
 import { hash } from "node:crypto";
 import { CfsError } from "@cfs/core";
@@ -38,9 +37,6 @@ export interface LaneOptions {
   readonly key: Uint8Array;
 }
 
-/** A descriptor does not report every step while the provider connects. */
-const watchedPollMs = 5;
-
 export function reasonText(reason: unknown): string {
   return CfsError.from(reason).text.slice(0, limits.reasonLengthMax);
 }
@@ -52,10 +48,8 @@ export class Lane {
   isReady = false;
   readonly #terms: Terms;
   readonly #peerName: string;
-  readonly #onReady: () => void;
-  #cancelPoll: (() => void) | null = null;
 
-  constructor(terms: Terms, { number, isSource, key }: LaneOptions, onReady: () => void) {
+  constructor(terms: Terms, { number, isSource, key }: LaneOptions, onNews: () => void) {
     const { lanes, provider, host, secret, isServer } = terms;
     if (lanes.size >= limits.lanesMax) throw new CfsError("AGAIN", `the process has ${lanes.size} lanes already`);
     // Every user can list the names, so one must not tell the next.
@@ -63,9 +57,8 @@ export class Lane {
     this.number = number;
     this.#terms = terms;
     this.#peerName = nameOf(!isServer, !isSource);
-    this.#onReady = onReady;
     const windowBytes = isSource ? limits.laneWindowBytes : 0;
-    this.endpoint = openEndpoint({ provider, host, name: nameOf(isServer, isSource), key, windowBytes }, onReady);
+    this.endpoint = openEndpoint({ provider, host, name: nameOf(isServer, isSource), key, windowBytes }, onNews);
     lanes.add(this);
   }
 
@@ -75,18 +68,8 @@ export class Lane {
     removeShmFile(this.#peerName);
   }
 
-  /** Calls `onReady` soon if a transfer is under way. */
-  poll(): void {
-    if (this.#terms.provider === "shm" || this.endpoint.openCount === 0) return;
-    this.#cancelPoll ??= this.#terms.clock.after(this.endpoint.isWatched ? watchedPollMs : 1, () => {
-      this.#cancelPoll = null;
-      this.#onReady();
-    });
-  }
-
-  /** Afterwards the provider uses no buffer of this lane. */
+  /** Afterwards neither the thread nor the provider uses a buffer of this lane. */
   close(): void {
-    this.#cancelPoll?.();
     this.endpoint.close();
     this.#terms.lanes.delete(this);
     if (this.#terms.provider === "shm") removeShmFile(this.#peerName);

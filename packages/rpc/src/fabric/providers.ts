@@ -22,8 +22,8 @@ export interface EndpointOptions {
   readonly windowBytes: number;
 }
 
-export function openEndpoint({ provider, host, name, key, windowBytes }: EndpointOptions, onReady: () => void): FabricEndpoint {
-  const open = (provider: string, node: string): FabricEndpoint => new FabricEndpoint({ provider, node, key, windowBytes }, onReady);
+export function openEndpoint({ provider, host, name, key, windowBytes }: EndpointOptions, onNews: () => void): FabricEndpoint {
+  const open = (provider: string, node: string): FabricEndpoint => new FabricEndpoint({ provider, node, key, windowBytes }, onNews);
   switch (provider) {
     case "efa":
       return open("efa", "");

@@ -59,7 +59,6 @@ export class Receiver {
   #spentBytes = 0;
   #deliveredBytes = 0;
   #lane: Lane | null = null;
-  #hasTurn = true;
   #isAdvancing = false;
   #hasPeerEnded = false;
 
@@ -94,7 +93,7 @@ export class Receiver {
       this.#announced = { head: nothing, payload: nothing, payloadBytes: number, offer: Buffer.from(body) };
     } else if (kind === "open") this.#openLane(number, body);
     else if (kind === "probe") this.#probe(body);
-    else if (kind === "turnBack") this.#hasTurn = true;
+    else if (kind === "turnBack") this.#lane?.endpoint.takeTurn();
     else if (kind === "closed") this.#closeLane(body.toString().slice(0, limits.reasonLengthMax) || null);
     else if (kind === "resent") this.#resent(number, payload);
     else if (kind === "end") this.#hasPeerEnded = true;
@@ -106,8 +105,7 @@ export class Receiver {
     const addressAt = this.#terms.isEncrypted ? keyBytes : 0;
     mustBe(this.#lane === null && this.#missing.length === 0 && body.length > addressAt, "a lane opens at a wrong time");
     try {
-      this.#lane = new Lane(this.#terms, { number, isSource: false, key: body.subarray(0, addressAt) }, () => this.advance(true));
-      this.#hasTurn = true;
+      this.#lane = new Lane(this.#terms, { number, isSource: false, key: body.subarray(0, addressAt) }, () => this.#takeNews());
       this.#lane.connect(body.subarray(addressAt));
       this.#outlet.control("accept", number, this.#lane.endpoint.address);
     } catch (reason) {
@@ -119,11 +117,7 @@ export class Receiver {
     const lane = this.#lane;
     if (lane === null) return;
     mustBe(!lane.isReady && lane.endpoint.openCount === 0, "a lane has a second probe");
-    try {
-      lane.endpoint.fetch(offer, new Uint8Array(probeBytes));
-    } catch (reason) {
-      this.#fail(lane.number, reason);
-    }
+    this.#withLane(({ endpoint }) => endpoint.fetch(offer, new Uint8Array(probeBytes)));
   }
 
   #fail(number: number, reason: unknown): void {
@@ -155,12 +149,12 @@ export class Receiver {
   }
 
   /** Fetches and delivers what it can. It must follow each batch of frames. */
-  advance(isProviderReady = false): void {
+  advance(): void {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
     try {
-      this.#fetch(isProviderReady);
-      while (this.#deliverBatch()) this.#fetch(false);
+      this.#fetch();
+      while (this.#deliverBatch()) this.#fetch();
     } finally {
       this.#isAdvancing = false;
     }
@@ -168,29 +162,35 @@ export class Receiver {
     if (this.#hasPeerEnded && this.#held.length === 0) this.#onEnd();
   }
 
-  #fetch(isProviderReady: boolean): void {
+  #takeNews(): void {
+    this.#withLane((lane) => {
+      const { fetchedCount, hasTurnEnded } = lane.endpoint.takeNews();
+      if (fetchedCount > 0) this.#fetched(lane, fetchedCount);
+      if (hasTurnEnded) this.#outlet.control("turn", lane.number);
+    });
+    this.advance();
+  }
+
+  #withLane(work: (lane: Lane) => void): void {
     const lane = this.#lane;
-    if (lane === null || !this.#hasTurn) return;
+    if (lane === null) return;
     try {
-      if (lane.isReady && this.deliver !== null) this.#beginFetches(lane);
-      if (lane.endpoint.openCount === 0 && !isProviderReady) return;
-      const count = lane.endpoint.progress();
-      if (count > 0) this.#fetched(lane, count);
+      work(lane);
     } catch (reason) {
-      return this.#fail(lane.number, reason);
+      this.#fail(lane.number, reason);
     }
-    lane.poll();
-    if (this.#terms.provider !== "shm" || lane.endpoint.openCount === 0) return;
-    this.#hasTurn = false;
-    this.#outlet.control("turn", lane.number);
+  }
+
+  #fetch(): void {
+    if (this.#missing.length > 0 && this.#lane?.isReady === true && this.deliver !== null)
+      this.#withLane((lane) => this.#beginFetches(lane));
   }
 
   #beginFetches({ endpoint }: Lane): void {
-    // shm copies during the call, so a longer queue would only push payloads out of the CPU's
-    // cache.
-    let leftBytes = this.#terms.provider === "shm" ? limits.messageBytesTarget : limits.laneWindowBytes;
+    // The thread finds its next payload waiting. More would only take memory of the pool.
+    let leftBytes: number = limits.payloadBytesMax;
     for (const incoming of this.#missing) {
-      if (leftBytes <= 0) break;
+      if (leftBytes < 0) break;
       leftBytes -= incoming.payloadBytes;
       if (this.#pooled.has(incoming)) continue;
       incoming.payload = this.#terms.pool.allocate(incoming.payloadBytes);

@@ -5,7 +5,8 @@
  *        ▲                              └──── failed, stalled or idle ─────┤
  *        └─────────────────────────────────────────────────────────────────┘
  *
- * Payloads take the stream while no lane is ready.
+ * Payloads take the stream while no lane is ready. Otherwise its thread makes their offers, and
+ * later frames wait for that.
  * Invariant: an offered payload stays borrowed until the peer has taken it. If the lane ends
  * before, the stream carries it. So a failure of the provider loses nothing, and ends no
  * connection.
@@ -30,8 +31,12 @@ const checksMax = { stalled: 2, opening: 10, idle: 60 } as const;
 const retryMsMin = 2_000;
 const retryMsMax = 300_000;
 
+function isLarge({ payloadBytes }: Outgoing): boolean {
+  return payloadBytes >= limits.offerBytesMin;
+}
+
 export class Sender {
-  /** Heads and payloads that wait for credit, or for space in the window. */
+  /** Heads and payloads that wait for credit, or for an offer. */
   waitingBytes = 0;
   fabricBytes = 0;
   /** Why the last lane has failed. It is null again when a new one is ready. */
@@ -40,11 +45,14 @@ export class Sender {
   readonly #outlet: Outlet;
   readonly #onMoved: () => void;
   readonly #waiting: Outgoing[] = [];
+  /** They have their credit. The first one waits for its offer, and so does each large one. */
+  readonly #staged: Outgoing[] = [];
   readonly #offered: Outgoing[] = [];
   /** The number of the first of `#offered`. */
   #oldestOffer = 0;
   #creditBytes: number = limits.streamWindowBytes;
   #lane: Lane | null = null;
+  #isProbeSent = false;
   #laneCount = 0;
   #quietChecks = 0;
   #cancelCheck: () => void = () => {};
@@ -59,14 +67,14 @@ export class Sender {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0;
+    return this.#waiting.length + this.#staged.length === 0;
   }
 
   send(frame: Frame, onSent: (() => void) | undefined): void {
     const payloadBytes = frame.payload.reduce((sum, piece) => sum + piece.length, 0);
     assert(payloadBytes <= limits.payloadBytesMax, "a payload has at most 4 MiB");
     const outgoing = { frame, payloadBytes, onSent };
-    if (this.isEmpty && this.#trySend(outgoing)) return;
+    if (this.#waiting.length === 0 && this.#trySend(outgoing)) return;
     this.#waiting.push(outgoing);
     this.waitingBytes += frame.head.length + payloadBytes;
   }
@@ -85,38 +93,66 @@ export class Sender {
     const { frame, payloadBytes, onSent } = outgoing;
     const costBytes = costOf(frame.head.length, payloadBytes);
     if (costBytes > this.#creditBytes) return false;
-    const offer = payloadBytes < limits.offerBytesMin ? "stream" : this.#offer(frame);
-    if (offer === "full") return false;
     this.#creditBytes -= costBytes;
-    if (offer === "stream") {
-      this.#outlet.send(frame, onSent);
-      return true;
-    }
-    if (this.#offered.push(outgoing) === 1) this.#quietChecks = 0;
-    this.#outlet.control("offer", payloadBytes, offer);
-    // A peer can report the payload as taken while its head still waits here, so this is a copy.
-    this.#outlet.send({ head: Buffer.from(frame.head), payload: [] });
+    if ((isLarge(outgoing) && this.#beginOffer(frame)) || this.#staged.length > 0) {
+      if (!this.#isInTransfer) this.#quietChecks = 0;
+      this.#staged.push(outgoing);
+      this.waitingBytes += frame.head.length + payloadBytes;
+    } else this.#outlet.send(frame, onSent);
     return true;
   }
 
-  #offer({ payload, isVerified }: Frame): Uint8Array | "stream" | "full" {
+  get #isInTransfer(): boolean {
+    return this.#staged.length + this.#offered.length > 0;
+  }
+
+  /** False: no lane is ready, so no frame is staged. */
+  #beginOffer({ payload, isVerified }: Frame): boolean {
     try {
       if (this.#lane === null && this.#terms.clock.monotonicMs() >= this.#retryAtMs) this.#openLane();
-      if (this.#lane?.isReady !== true) return "stream";
-      const offer = this.#lane.endpoint.offer(payload, this.#terms.provider === "shm", isVerified);
-      this.#lane.poll();
-      return offer ?? "full";
+      if (this.#lane?.isReady !== true) return false;
+      this.#lane.endpoint.offer(payload, this.#terms.provider === "shm", isVerified);
+      return true;
     } catch (reason) {
       this.#closeLane(reasonText(reason));
-      return "stream";
+      return false;
     }
+  }
+
+  #takeNews(lane: Lane): void {
+    const { offers, hasTurnEnded } = lane.endpoint.takeNews();
+    if (lane.isReady) this.#sendStaged(offers);
+    else if (offers.length > 0) {
+      this.#isProbeSent = true;
+      this.#outlet.control("probe", 0, offers[0]);
+    }
+    if (hasTurnEnded) this.#outlet.control("turnBack");
+  }
+
+  /** Sends frames up to the first one whose offer has not come. Without a lane none needs one. */
+  #sendStaged(offers: readonly Uint8Array[]): void {
+    let [count, offerCount] = [0, 0];
+    for (const outgoing of this.#staged) {
+      const { frame, payloadBytes, onSent } = outgoing;
+      if (this.#lane !== null && isLarge(outgoing)) {
+        if (offerCount === offers.length) break;
+        this.#offered.push(outgoing);
+        this.#outlet.control("offer", payloadBytes, offers[offerCount++]);
+        // A peer can report the payload as taken while its head still waits, so this is a copy.
+        this.#outlet.send({ head: Buffer.from(frame.head), payload: [] });
+      } else this.#outlet.send(frame, onSent);
+      this.waitingBytes -= frame.head.length + payloadBytes;
+      count++;
+    }
+    if (this.#staged.splice(0, count).length > 0) this.#onMoved();
   }
 
   #openLane(): void {
     const key = new Uint8Array(this.#terms.isEncrypted ? keyBytes : 0);
     this.#terms.random.bytes(key);
-    const onReady = (): void => this.#withLane((lane) => lane.endpoint.progress());
-    this.#lane = new Lane(this.#terms, { number: ++this.#laneCount, isSource: true, key }, onReady);
+    const onNews = (): void => this.#withLane((lane) => this.#takeNews(lane));
+    this.#lane = new Lane(this.#terms, { number: ++this.#laneCount, isSource: true, key }, onNews);
+    this.#isProbeSent = false;
     this.#outlet.control("open", this.#lane.number, Buffer.concat([key, this.#lane.endpoint.address]));
     this.#quietChecks = 0;
     this.#planCheck();
@@ -125,19 +161,16 @@ export class Sender {
   #withLane(work: (lane: Lane) => unknown): void {
     try {
       if (this.#lane !== null) work(this.#lane);
-      this.#lane?.poll();
     } catch (reason) {
       this.#closeLane(reasonText(reason));
-      this.#sendWaiting();
     }
   }
 
   #planCheck(): void {
     this.#cancelCheck = this.#terms.clock.after(checkEveryMs, () => {
-      const state = this.#lane?.isReady !== true ? "opening" : this.#offered.length > 0 ? "stalled" : "idle";
+      const state = this.#lane?.isReady !== true ? "opening" : this.#isInTransfer ? "stalled" : "idle";
       if (++this.#quietChecks < checksMax[state]) return this.#planCheck();
       this.#closeLane({ opening: "the test read did not arrive", stalled: "the receiver took no payload for 1 s", idle: null }[state]);
-      this.#sendWaiting();
     });
   }
 
@@ -149,6 +182,7 @@ export class Sender {
     this.#outlet.control("closed", 0, Buffer.from(problem ?? ""));
     for (const { frame, onSent } of this.#offered.splice(0))
       this.#outlet.send({ head: encodeControl(marker, "resent", this.#oldestOffer++), payload: frame.payload }, onSent);
+    this.#sendStaged([]);
     if (problem === null) return;
     if (this.problem === null)
       logger.warn("payloads use TCP until the fabric works again", { peer: stream.peer, provider, reason: problem });
@@ -168,13 +202,12 @@ export class Sender {
     if (kind === "failed") {
       this.#closeLane(body.toString().slice(0, limits.reasonLengthMax));
     } else if (kind === "turn") {
-      lane.endpoint.progress();
-      this.#outlet.control("turnBack");
+      lane.endpoint.takeTurn();
     } else if (kind === "accept" && !lane.isReady) {
       lane.connect(body);
-      this.#outlet.control("probe", 0, lane.endpoint.offer([Buffer.alloc(probeBytes, "probe")], false) ?? undefined);
-    } else if (kind === "ready" && !lane.isReady && lane.endpoint.openCount === 1) {
-      lane.endpoint.retire();
+      lane.endpoint.offer([Buffer.alloc(probeBytes, "probe")], false);
+    } else if (kind === "ready" && !lane.isReady && this.#isProbeSent) {
+      lane.endpoint.retire(1);
       lane.isReady = true;
       const { logger, provider, stream } = this.#terms;
       if (lane.number === 1 || this.problem !== null) logger.info("payloads use the fabric", { peer: stream.peer, provider });
@@ -185,8 +218,8 @@ export class Sender {
   #taken(count: number): void {
     const taken = this.#offered.splice(0, count - this.#oldestOffer);
     this.#oldestOffer += taken.length;
+    this.#lane?.endpoint.retire(taken.length);
     for (const { payloadBytes } of taken) {
-      this.#lane?.endpoint.retire();
       this.#quietChecks = 0;
       this.fabricBytes += payloadBytes;
     }
@@ -199,6 +232,6 @@ export class Sender {
     this.#lane?.close();
     this.#lane = null;
     this.waitingBytes = 0;
-    for (const { onSent } of [...this.#offered.splice(0), ...this.#waiting.splice(0)]) onSent?.();
+    for (const { onSent } of [...this.#offered.splice(0), ...this.#staged.splice(0), ...this.#waiting.splice(0)]) onSent?.();
   }
 }
