@@ -15,6 +15,8 @@ interface Binding {
   push(task: number, group: number, head: Uint8Array, fragment: Uint8Array): boolean;
   unpack(task: number, stored: readonly Uint8Array[], chunks: Uint32Array, target: Uint8Array): void;
   rebuild(task: number, dataCount: number, fragments: readonly Uint8Array[], wanted: number, target: Uint8Array): void;
+  verify(task: number, blocks: Uint8Array, checksums: Uint8Array, firstBlock: number): void;
+  start(): void;
   takeNews(): readonly number[];
   failure(): string;
   threadCount(): number;
@@ -63,6 +65,11 @@ export class DataThreads {
     this.#binding = new (loadAddon() as DataAddon).DataBinding(threadsMax, sockets, () => this.#takeNews());
   }
 
+  /** For a stream whose connections cannot move to a thread. Its computations can. */
+  start(): void {
+    this.#binding.start();
+  }
+
   get isRunning(): boolean {
     return this.#binding.threadCount() > 0;
   }
@@ -108,6 +115,11 @@ export class DataThreads {
   push(group: number, head: Uint8Array, fragment: Uint8Array): Promise<void> {
     this.pushedBytes += fragment.length;
     return this.#run(fragment, (task) => this.#binding.push(task, group, head, fragment));
+  }
+
+  /** For blocks that no data thread has fetched. CORRUPT: one of them is wrong. */
+  verify(blocks: Uint8Array, checksums: Uint8Array, firstBlock: number): Promise<void> {
+    return this.#run(blocks, (task) => this.#binding.verify(task, blocks, checksums, firstBlock));
   }
 
   /** Fills the target with the raw bytes of the chunks, one after the other. */

@@ -26,7 +26,8 @@ pub unsafe fn views_of(env: &Env, array: &Array) -> Result<Vec<View>> {
     (0..array.len()).map(|index| bytes_of(env.raw(), array.raw(), index).map(view)).collect()
 }
 
-fn view_of(env: &Env, value: Unknown) -> Result<View> {
+/// Its caller keeps the promise in the head of this file.
+pub fn view_of(env: &Env, value: Unknown) -> Result<View> {
     // SAFETY: see the head of the file.
     writable_bytes(env.raw(), value.raw()).map(|(address, length)| unsafe { View::new(address, length) })
 }
@@ -100,6 +101,23 @@ impl DataBinding {
         self.compute(&env, task, &fragments, target, move |fragments, target| {
             cfs_data::rebuild(data_count as usize, fragments, wanted as usize, target)
         })
+    }
+
+    #[napi]
+    pub fn verify(&self, env: Env, task: u32, blocks: Unknown, checksums: &[u8], first_block: u32) -> Result<()> {
+        let (blocks, checksums) = (view_of(&env, blocks)?, checksums.to_vec());
+        let mut pool = self.watched.threads.borrow_mut();
+        let receipt = pool.receipt(task);
+        pool.run(blocks.length(), move || {
+            let is_good = cfs_data::are_good_blocks(blocks.as_ref(), &checksums, first_block as usize);
+            receipt.report(if is_good { Outcome::Done } else { Outcome::WrongBlock });
+        });
+        Ok(())
+    }
+
+    #[napi]
+    pub fn start(&self) {
+        self.watched.threads.borrow_mut().grow();
     }
 
     /// Pairs of numbers: a task and its outcome, or a link with events. data-threads.ts lists them.

@@ -44,8 +44,7 @@ impl Fetch {
     pub(crate) fn verify(&self, checksums: Option<Arc<[u8]>>, known: &KnownChecksums) -> Outcome {
         let Some(checksums) = checksums else { return Outcome::WrongHeader };
         let blocks = self.target.as_ref();
-        let is_good = blocks.len().is_multiple_of(BLOCK_BYTES)
-            && first_bad_block(blocks, &checksums, self.first_block, blocks.len() / BLOCK_BYTES) == Ok(None);
+        let is_good = are_good_blocks(blocks, &checksums, self.first_block);
         let mut known = lock(&known.0);
         if known.len() >= KNOWN_MAX {
             known.clear();
@@ -57,6 +56,11 @@ impl Fetch {
         }
         if is_good { Outcome::Done } else { Outcome::WrongBlock }
     }
+}
+
+/// `checksums` are those of the whole payload.
+pub fn are_good_blocks(blocks: &[u8], checksums: &[u8], first_block: usize) -> bool {
+    blocks.len().is_multiple_of(BLOCK_BYTES) && first_bad_block(blocks, checksums, first_block, blocks.len() / BLOCK_BYTES) == Ok(None)
 }
 
 /// Of fragments that were read in part. A header for each part would cost a hard disk a seek.

@@ -17,7 +17,7 @@ mod view;
 mod worker;
 
 pub use compute::{Chunk, rebuild, unpack};
-pub use fetch::{Fetch, FragmentName};
+pub use fetch::{Fetch, FragmentName, are_good_blocks};
 pub use link::Link;
 pub use pool::Pool;
 pub use reports::{News, Outcome, Receipt};

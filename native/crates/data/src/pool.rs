@@ -166,7 +166,8 @@ impl Pool {
         self.threads[index].mailbox.load(bytes)
     }
 
-    fn grow(&mut self) {
+    /// Starts a thread unless one is idle.
+    pub fn grow(&mut self) {
         let is_due = self.threads.len() < self.threads_max && self.threads.iter().all(|thread| thread.mailbox.load_bytes() > 0);
         if is_due && self.start_thread().is_err() {
             // The process has reached a limit. The threads that run do the work.

@@ -51,6 +51,12 @@ export class NodeFragments implements FragmentSource<PlannedSegment> {
     return this.#links.to(address).readOnThread({ clusterId: this.#clusterId, segment, index, ticket, firstBlock }, lengthBytes);
   }
 
+  verify(blocks: Uint8Array, checksums: Uint8Array, firstBlock: number): Promise<void> | null {
+    return blocks.length >= threadBytesMin && this.#threads?.isRunning === true
+      ? this.#threads.verify(blocks, checksums, firstBlock)
+      : null;
+  }
+
   rebuild(k: number, present: readonly (Uint8Array | null)[], wanted: number, target: Uint8Array): Promise<void> | null {
     return target.length >= threadBytesMin && this.#threads?.isRunning === true ? this.#threads.rebuild(k, present, wanted, target) : null;
   }

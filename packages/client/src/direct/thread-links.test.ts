@@ -82,6 +82,22 @@ test.each(Object.keys(damages))("the serving node gets to see %s", patiently, as
   await expect.poll(() => bed.lent.size, patiently).toBe(0);
 });
 
+test.each(["shm", "tcp"] as const)("with the provider %s, threads verify and unpack, and find damage", patiently, async (provider) => {
+  await using bed = await ThreadBed.open(2, { provider });
+  bed.store(content);
+  const [reader, verify, unpack] = [bed.newReader(), vi.spyOn(bed.threads, "verify"), vi.spyOn(bed.threads, "unpack")];
+  const readUntil = async (isSo: () => boolean): Promise<void> => {
+    while (!isSo()) expect(await bed.differences(reader)).toEqual([]);
+  };
+  const hasFound = (): boolean => verify.mock.settledResults.some(({ type }) => type === "rejected");
+  await readUntil(() => verify.mock.calls.length > 10 && unpack.mock.calls.length > 0);
+  expect([hasFound(), bed.threads.connectionCount]).toEqual([false, 0]);
+  damages["a wrong block"]?.(bed.nodes[0] as BedNode);
+  await readUntil(hasFound);
+  await reader.close();
+  await expect.poll(() => bed.lent.size, patiently).toBe(0);
+});
+
 test("threads rebuild the blocks of a silent node, whose fetches then end", patiently, async () => {
   await using bed = await ThreadBed.open(2);
   bed.store(random);

@@ -103,8 +103,12 @@ export class ThreadLinks {
     let unused: Connection | null = null;
     try {
       const connection = (unused = await connect(this.#stop.signal));
-      // A stream with libfabric stays on the event loop.
-      if (this.#stop.signal.aborted || connection.handOver?.(threads.driverOf(this.#group)) !== true) return rest(Infinity);
+      if (this.#stop.signal.aborted) return;
+      if (connection.handOver?.(threads.driverOf(this.#group)) !== true) {
+        // With libfabric the lanes move the bytes. The data threads verify, rebuild and unpack.
+        threads.start();
+        return rest(Infinity);
+      }
       unused = null;
       this.#connections.add(connection);
       connection.onFrames = () => undefined;

@@ -1,11 +1,11 @@
 /**
  * Three nodes in this process that answer "Blocks" streams over TLS, and a mount with data threads.
  */
-import { CfsError, errnoByCode, inodeNumber, silentLogger } from "@cfs/core";
+import { CfsError, errnoByCode, inodeNumber, silentLogger, systemRandom } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";
 import { DataThreads, packedChunkAt, packedChunkCount, packOutputBytes, packSegmentSync } from "@cfs/native";
 import type { ThreadSockets } from "@cfs/native";
-import { addressOf, NetworkTransport, RpcServer } from "@cfs/rpc";
+import { addressOf, NetworkTransport, RpcServer, TransportChoice } from "@cfs/rpc";
 import type { Connection, PayloadPool, ReceivedFrame } from "@cfs/rpc";
 import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
 import { decodeBlocksRequest, decodePushedName, encodeBlocksReply } from "@cfs/session";
@@ -28,6 +28,8 @@ export interface BedNode {
 
 export interface ThreadBedOptions {
   readonly sockets?: ThreadSockets | undefined;
+  /** Of libfabric. Default: none. */
+  readonly provider?: "shm" | "tcp";
 }
 
 const clusterId = "0a".repeat(16) as ClusterId;
@@ -61,10 +63,12 @@ export class ThreadBed {
     this.#stack.defer(() => this.threads.close());
   }
 
-  static async open(threadsMax: number, { sockets }: ThreadBedOptions = {}): Promise<ThreadBed> {
+  static async open(threadsMax: number, { sockets, provider }: ThreadBedOptions = {}): Promise<ThreadBed> {
     const [bed, secure] = [new ThreadBed(threadsMax, sockets), await SecureParts.create(clusterId)];
     const client = secure.client(await secure.credentials("client", "c"));
-    bed.#transport = new NetworkTransport({ clock, pool: bed.#memory, security: () => client }, { isLocalPreferred: false });
+    const transport = provider === undefined ? "tcp" : "fabric";
+    const choice = await TransportChoice.open({ clock, logger: silentLogger, random: systemRandom() }, { transport, provider });
+    bed.#transport = new NetworkTransport({ clock, choice, pool: bed.#memory, security: () => client }, { isLocalPreferred: false });
     for (let count = 0; count < 3; count++) {
       const node: BedNode = { address: "", state: "answers", fragments: new Map(), pushed: new Map(), connections: [] };
       const onConnection = (connection: Connection): void => {
@@ -73,7 +77,7 @@ export class ThreadBed {
         connection.onFrames = (frames) => frames.forEach((frame) => answer(node, connection, frame));
       };
       const server = await RpcServer.listen(
-        { clock, security: secure.server },
+        { clock, choice, security: secure.server },
         { host: "127.0.0.1", port: 0 },
         { onConnection, routes: [] },
       );

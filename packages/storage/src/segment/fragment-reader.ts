@@ -169,6 +169,8 @@ export class FragmentReader<Segment extends ReadSegment> {
     const buffer = isJoined ? fetched.subarray(blockBytes) : fetched;
     try {
       const { checksums } = knowing instanceof Promise ? await knowing : knowing;
+      const elsewhere = source.verify?.(buffer, checksums, firstBlock) ?? null;
+      if (elsewhere !== null) return await elsewhere.then(() => buffer);
       if (codec.verifyBlocks(buffer, checksums, firstBlock, blockCount)) return buffer;
       const where = blockCount === 1 ? `block ${firstBlock}` : `blocks ${firstBlock} to ${firstBlock + blockCount - 1}`;
       throw new CfsError("CORRUPT", `wrong checksum in ${where} of a fragment`, { details: { segment: segment.id, fragment: index } });

@@ -31,6 +31,8 @@ export interface FragmentSource<Segment> {
    * reader has to fetch and check them.
    */
   fetchVerified?(segment: Segment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> | null;
+  /** Has another thread verify blocks, and rejects wrong ones. Null: the reader has to do it. */
+  verify?(blocks: Uint8Array, checksums: Uint8Array, firstBlock: number): Promise<void> | null;
   /** Has another thread do the work of `FragmentCodec.rebuild`. Null: the reader has to do it. */
   rebuild?(k: number, present: readonly (Uint8Array | null)[], wanted: number, target: Uint8Array): Promise<void> | null;
   /** Gives a buffer with any content. */
