@@ -4,15 +4,9 @@
  * Invariant: it is written once at most, because a write encrypts it in place and takes its memory.
  */
 import { assert } from "@cfs/core";
+import { decodeProof } from "./fragment-proof.ts";
+import type { FragmentProof } from "./fragment-proof.ts";
 import type { SectorCipher } from "./sector-cipher.ts";
-
-/** What a thread has found in a fragment whose payload fits its header. */
-export interface FragmentProof {
-  readonly page: Uint8Array;
-  readonly signature: Uint8Array;
-  /** The bytes of the chunk table that lie in this fragment. */
-  readonly tablePart: Uint8Array;
-}
 
 /** The key of an encrypted container, and its number for the tweak. */
 export interface ContainerCipher {
@@ -25,8 +19,6 @@ export interface FragmentHolder {
   write(orders: readonly number[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number>;
 }
 
-const pageBytes = 4096;
-const signatureBytes = 1024;
 const payloadLengthOffset = 40;
 
 export class HeldFragment {
@@ -40,9 +32,8 @@ export class HeldFragment {
   constructor(holder: FragmentHolder, order: number, proof: Buffer) {
     this.#holder = holder;
     this.#order = order;
-    const [signature, tablePart] = [proof.subarray(pageBytes, pageBytes + signatureBytes), proof.subarray(pageBytes + signatureBytes)];
-    this.proof = { page: proof.subarray(0, pageBytes), signature, tablePart };
-    this.length = pageBytes + proof.readUInt32LE(payloadLengthOffset);
+    this.proof = decodeProof(proof);
+    this.length = this.proof.page.length + proof.readUInt32LE(payloadLengthOffset);
   }
 
   /** One after the other, by a thread. See `FragmentHolder`. */

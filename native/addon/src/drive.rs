@@ -3,10 +3,12 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
+use crate::data::view_of;
 use crate::sectors::SectorBinding;
 use crate::threads::{WatchedThreads, sockets_of};
 use crate::watch::Watched;
 use crate::wire::WireBinding;
+use cfs_data::View;
 use cfs_drive::{Cipher, Options, Place, Service};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
@@ -159,6 +161,30 @@ impl DriveBinding {
     fn with<T: Default>(&self, work: impl FnOnce(&Service) -> T) -> T {
         self.watched.threads.borrow().as_ref().map(work).unwrap_or_default()
     }
+}
+
+pub struct ProofTask {
+    fragment: View,
+    seed: Vec<u8>,
+}
+
+impl Task for ProofTask {
+    type Output = Option<Vec<u8>>;
+    type JsValue = Option<Buffer>;
+
+    fn compute(&mut self) -> Result<Self::Output> {
+        Ok(cfs_drive::proof_of(self.fragment.as_ref(), &self.seed))
+    }
+
+    fn resolve(&mut self, _: Env, proof: Self::Output) -> Result<Self::JsValue> {
+        Ok(proof.map(Buffer::from))
+    }
+}
+
+/// fragment-proof.ts keeps the fragment until the task has ended.
+#[napi]
+pub fn prove_fragment(env: Env, fragment: Unknown, seed: &[u8]) -> Result<AsyncTask<ProofTask>> {
+    Ok(AsyncTask::new(ProofTask { fragment: view_of(&env, fragment)?, seed: seed.to_vec() }))
 }
 
 fn some<T>(list: Vec<T>) -> Option<Vec<T>> {

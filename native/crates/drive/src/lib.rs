@@ -19,7 +19,7 @@ mod window;
 mod worker;
 
 pub use link::Link;
-pub use pushes::Pushes;
+pub use pushes::{Pushes, proof_of};
 pub use reports::News;
 pub use service::{Options, Service};
 pub use stores::Place;

@@ -189,7 +189,7 @@ fn begin_check(fragment: Fragment, order: Order) {
 
 /// The header page, the signature, and the bytes of the chunk table that lie in this fragment.
 /// None unless the header is whole and describes exactly this payload.
-fn proof_of(fragment: &[u8], seed: &[u8]) -> Option<Vec<u8>> {
+pub fn proof_of(fragment: &[u8], seed: &[u8]) -> Option<Vec<u8>> {
     let (page, payload) = fragment.split_at_checked(HEADER_BYTES)?;
     let header = FragmentHeader::decode(page).ok().filter(|header| header.fragment_bytes as usize == payload.len())?;
     if first_bad_block(payload, &page[CRCS_OFFSET..], 0, header.block_count()) != Ok(None) {

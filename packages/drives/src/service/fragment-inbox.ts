@@ -8,7 +8,7 @@
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
-import { HeldFragment } from "@cfs/native";
+import { HeldFragment, proveFragment } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import type { PushedName } from "@cfs/session";
 import { digestOf } from "@cfs/storage";
@@ -19,6 +19,8 @@ export interface FragmentInboxParts {
   readonly pool: BufferPool;
   readonly clock: Pick<Clock, "after">;
   readonly clusterId: string;
+  /** Node's pool checks large fragments. Default false: a simulation must be repeatable. */
+  readonly usesThreads?: boolean;
 }
 
 export interface StoreOrder extends ExpectedSegment, PushedName {}
@@ -42,6 +44,8 @@ const pooledBytesMax = 13 << 20;
 /** Past these, fragments are dropped and orders fail. */
 const heldBytesMax = 64 << 20;
 const waitingMax = 4_096;
+/** The check of a smaller fragment costs less than a change of threads. */
+const threadBytesMin = 256 << 10;
 
 export class FragmentInbox {
   readonly #parts: FragmentInboxParts;
@@ -110,10 +114,11 @@ export class FragmentInbox {
 
   /** Drives take only what lies in the pool. */
   async #storeBytes<Place>(bytes: Uint8Array, order: StoreOrder, store: (fragment: Uint8Array) => Promise<Place>): Promise<Receipt<Place>> {
-    const { pool, clusterId } = this.#parts;
+    const { pool, clusterId, usesThreads = false } = this.#parts;
     let copy: Uint8Array | null = null;
     try {
-      const digest = digestOf(bytes, order, clusterId);
+      const proof = usesThreads && bytes.length >= threadBytesMin ? await proveFragment(bytes, order.seed) : null;
+      const digest = digestOf(bytes, order, clusterId, proof);
       if (bytes.buffer !== pool.memory) copy = await pool.takeOrWait(bytes.length);
       copy?.set(bytes);
       return { place: await store(copy ?? bytes), digest };

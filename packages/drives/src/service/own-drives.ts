@@ -49,7 +49,7 @@ export class OwnDrives {
     const { containers } = this;
     const prepared = new PreparedSpace({ containers, log: log.log, drives, logFileBytes: log.fileBytes, logger });
     this.space = new NodeSpace({ measure, prepared });
-    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId });
+    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId, usesThreads: io.kind !== "memory" });
     this.#service = new DriveService({
       clusterId,
       containers,

@@ -105,6 +105,16 @@ describe.each<BlockBedKind>(["no io_uring", ...threadKinds])("pushes: %s", (kind
     expect([bed.drive.stores.begunCount, await push(bed, mount)]).toEqual([0, who]);
   });
 
+  test("the event loop verifies a large fragment only if a thread has found it wrong", patiently, async () => {
+    await using bed = await BlockBed.open(kind, { hasInbox: true });
+    const [mount, good, wrong, verify] = [await bed.mount(), newPush(100), newPush(100), vi.spyOn(nativeCodec, "verifyBlocks")];
+    send(mount, good);
+    await bed.inbox.store(good.order, (fragment) => bed.drive.store(fragment, 1));
+    expect(verify).not.toHaveBeenCalled();
+    wrong.bytes.fill(1, 400_000);
+    expect([await push(bed, mount, wrong), verify.mock.calls.length]).toEqual(["CORRUPT", 1]);
+  });
+
   test("a fence that rises after the order keeps the fragment out", patiently, async () => {
     await using bed = await BlockBed.open(kind, { hasInbox: true });
     const [mount, late, old] = [await bed.mount(), newPush(), { shard: 0, node: 1, term: 1 }];

@@ -87,7 +87,7 @@ export class BlockBed {
     const [io, threadCount] = [new AbandonableIo(below), typeof kind === "number" ? kind : 2];
     const sockets = kind === "epoll" || kind === "zeroCopy" ? kind : undefined;
     this.io = io;
-    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId: blockBedCluster });
+    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId: blockBedCluster, usesThreads: true });
     this.directory = directory;
     this.containers = new NodeContainers(io);
     this.threads = new BlockThreads({ io, tickets: this.tickets, clock, logger: silentLogger }, { threadCount, transferBytes, sockets });

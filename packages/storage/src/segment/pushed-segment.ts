@@ -6,6 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import { blake3, chunkCodec, crc32c, fragmentSignature, HeldFragment } from "@cfs/native";
+import type { FragmentProof } from "@cfs/native";
 import type { StorableFragment } from "./container-lane.ts";
 import { blockBytes, fragmentBytesOf } from "./fragment-format.ts";
 import { nativeCodec } from "./native-codec.ts";
@@ -47,6 +48,7 @@ export function digestOf(
   fragment: StorableFragment,
   expected: ExpectedSegment & { readonly index: number },
   clusterId: string,
+  proof: FragmentProof | null = null,
 ): FragmentDigest {
   const { segment, k, m, index, rawBytes, seed } = expected;
   const isHeld = fragment instanceof HeldFragment;
@@ -59,6 +61,7 @@ export function digestOf(
   const sizes = { fragmentBytes, segmentBytes, tableBytes, tableHash };
   // Its thread has done the rest (pushes.rs).
   if (isHeld) return { ...sizes, tablePart: fragment.proof.tablePart, signature: fragment.proof.signature };
+  if (proof !== null) return { ...sizes, tablePart: proof.tablePart, signature: proof.signature };
   const payload = fragment.subarray(blockBytes);
   if (!nativeCodec.verifyBlocks(payload, header.checksums, 0, fragmentBytes / blockBytes))
     throw wrong(expected, `fragment ${index} has a wrong checksum`);
