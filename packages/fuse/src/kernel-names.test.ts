@@ -132,6 +132,21 @@ test("a locked directory keeps path walks out until its names have expired", asy
   ]);
 });
 
+test("behind a request in the directory, the gate closes without a timer", async () => {
+  const bench = new Bench();
+  bench.find("old");
+  [bench.lock, bench.hasRequest] = [Promise.withResolvers(), true];
+  let isSafe = false;
+  bench.names.expire(file).then(() => (isSafe = true), expect.unreachable);
+  for (let turn = 0; turn < 3; turn++) await setImmediate();
+  const passed = bench.ask(walker, lockHolder);
+  await setImmediate();
+  expect([isSafe, passed]).toEqual([true, [lockHolder]]);
+  bench.lock.resolve();
+  await setImmediate();
+  expect([passed.at(-1), bench.expired]).toEqual([walker, ["old"]]);
+});
+
 test("threads that /proc does not show pass one by one, if no other request can hold the lock", async () => {
   const bench = new Bench();
   await bench.closeGate();

@@ -157,7 +157,7 @@ export class KernelNames {
     // Results that the Vfs has returned by a promise reach the table first.
     await (this.#nextTurn ??= (this.#parts.nextTurn?.() ?? setImmediate()).then(() => void (this.#nextTurn = null)));
     const { table, expiry } = this.#tracked;
-    await expiry.expire(owner === "all" ? table.all() : table.ownedBy(owner));
+    await expiry.expire(owner === "all" ? table.all() : table.ownedBy(owner), this.#seesThreads);
   }
 
   #add(directory: InodeNumber, name: Name, owner: InodeNumber, wantedMs: number): number {

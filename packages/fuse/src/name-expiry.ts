@@ -89,11 +89,11 @@ export class NameExpiry {
     this.#unlockedReplies.set(threadId, { directory, name, sentMs });
   }
 
-  /** Never rejects. */
-  async expire(records: readonly NameRecord[]): Promise<void> {
+  /** Never rejects. `seesThreads`: a gate knows whom to let pass, so it costs little. */
+  async expire(records: readonly NameRecord[], seesThreads = false): Promise<void> {
     const jobs = new Set<Job>();
     for (const record of records) {
-      const job = this.#jobOf(this.#table.directoryOf(record));
+      const job = this.#jobOf(this.#table.directoryOf(record), seesThreads);
       jobs.add(job);
       if (!this.#table.isExpiring(record)) job.records.push(record);
       this.#table.markExpiring(record);
@@ -101,12 +101,14 @@ export class NameExpiry {
     for (const job of jobs) await job.safe.promise;
   }
 
-  #jobOf(directory: InodeNumber): Job {
+  #jobOf(directory: InodeNumber, seesThreads: boolean): Job {
     const known = this.#jobs.get(directory);
     if (known !== undefined) return known;
     const job: Job = { directory, records: [], safe: Promise.withResolvers(), gate: null, isRunning: true, hasProgressed: true };
     this.#jobs.set(directory, job);
-    this.#watched.add(job);
+    // Such a request holds the lock as a rule, so a timer would only confirm the stall.
+    if (seesThreads && this.#parts.hasRequestIn(directory)) this.#closeGate(job);
+    else this.#watched.add(job);
     this.#watchLater();
     this.#run(job).then(job.safe.resolve, job.safe.resolve); // Only a closed device fails.
     return job;
