@@ -99,7 +99,7 @@ export abstract class VfsAssembly {
     const windows = { window: parts.isShared === true ? new SendWindow(clock) : null, freeingWindow: new SendWindow(clock, freeingShape) };
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, ...windows, remote });
     const state = (this.state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
-    state.shares = this.shares = new DirectoryShares({ clock, remote, leases, durableSeq: () => durability.durableSeq });
+    state.shares = this.shares = new DirectoryShares({ clock, remote, leases, state, durableSeq: () => durability.durableSeq });
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
     const numbers = new InodeNumbers({ remote, logger, leases });

@@ -121,7 +121,7 @@ export class LeaseTable {
     const { session, key, mode } = wanted;
     if (slot.leases.get(session, key)?.mode === "shared") return true;
     if (slot.leases.covering(session, key, mode) !== null || isFree(slot, wanted) || !this.sharesWork(session)) return false;
-    return this.#directories.meet(session, key, mode === "write", this.nowMs());
+    return this.#directories.meet(session, key, mode === "write", this.nowMs(), this.isWrittenByOther(session, key as InodeNumber));
   }
 
   /** The session has asked for a name of a directory that it shares. True: that will go on. */

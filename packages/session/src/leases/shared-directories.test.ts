@@ -18,6 +18,13 @@ test("readers share a directory after its second change, and not after the first
   expect(round(10_000)).toEqual([false, false, false, false]);
 });
 
+test("readers that have met a writer share the directory from its next change on", () => {
+  const directories = new SharedDirectories();
+  const read = (): boolean[] => readers.map((reader) => directories.meet(reader, directory, false, 0, true));
+  expect([...read(), ...read()]).not.toContain(true);
+  expect([directories.meet(writer, directory, true, 0), ...read()]).not.toContain(false);
+});
+
 test.each([
   ["nobody changes the directory any more", { isWriter: false, isAlone: false }, 8],
   ["one mount changes it alone", { isWriter: true, isAlone: true }, 64],

@@ -39,14 +39,19 @@ interface Traffic {
 export class SharedDirectories {
   readonly #traffic: RecentMap<LeaseKey, Traffic> = new RecentMap(directoriesMax);
 
-  /** A request for the directory has met another mount. True: it gets a shared lease. */
-  meet(session: ClientId, directory: LeaseKey, isChange: boolean, nowMs: number): boolean {
+  /**
+   * A request for the directory has met another mount. True: it gets a shared lease. `isWritten`:
+   * that mount has a write lease, under which it asks for no change.
+   */
+  meet(session: ClientId, directory: LeaseKey, isChange: boolean, nowMs: number, isWritten = false): boolean {
     const traffic = this.#of(directory);
     const isOver = traffic.meetingCount < meetingsMin ? nowMs - traffic.metMs > pauseMs : nowMs - traffic.changedMs > quietMs;
     if (isOver) traffic.meetingCount = 0;
     if (nowMs - traffic.changedMs > quietMs) traffic.changeCount = 0;
     if (isOver || traffic.asker !== session) traffic.meetingCount++;
     if (isChange) [traffic.changedMs, traffic.changeCount] = [nowMs, traffic.changeCount + 1];
+    else if (isWritten && traffic.changeCount === 0 && traffic.meetingCount >= meetingsMin)
+      [traffic.changedMs, traffic.changeCount] = [nowMs, 1];
     traffic.asker = session;
     traffic.metMs = nowMs;
     return traffic.meetingCount >= meetingsMin && (isChange || traffic.changeCount >= changesMin);

@@ -4,7 +4,7 @@
  * The last holder has released the name behind its commands. So the state has the answer, whatever
  * is on its way for other names of the directory.
  */
-import { isDefect, isLeaseToWrite, isSlotKey } from "@cfs/core";
+import { isDefect, isLeaseToWrite, isSlotKey, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Name, WantedLease } from "@cfs/core";
 import { isRecordLocked, nameCookie, nameKeyOf } from "@cfs/namespace";
 import type { Dirent, Inode } from "@cfs/namespace";
@@ -88,6 +88,7 @@ export class NameAnswers {
         dirent: { ...dirent, name, cookie: nameCookie(name) },
         inode: shown(dirent.ino, withInline, clientId, leases),
       };
+      if (found?.inode && granted.mode === "write") leases.push(...this.#toChange(clientId, parent, found.dirent));
       names.push({ name, leaseNumber: granted.number, found });
     };
     const first = state.dirent(parent, request.name);
@@ -104,6 +105,14 @@ export class NameAnswers {
       if (granted !== null) add(name, dirent, granted);
     }
     return { errno: 0, body: encodeNameReply(names, withInline), leases };
+  }
+
+  /** Who changes a name also changes its file. */
+  #toChange(clientId: ClientId, parent: InodeNumber, { ino, kind }: Dirent): GrantedLease[] {
+    const { sharing } = this.#parts;
+    if (kind === "directory" || slotOfKey(ino) !== slotOfKey(parent) || sharing.leases.held(clientId, ino) === "write") return [];
+    const lease = sharing.tryTake(clientId, ino, "write");
+    return lease === null ? [] : [lease];
   }
 
   /**

@@ -36,7 +36,16 @@ export interface FetcherParts {
   readonly durability: Durability;
   readonly leases: Pick<
     Leases,
-    "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned" | "isWriter" | "fetches" | "isSharedSince" | "numberOf"
+    | "releaseCount"
+    | "isTrueSince"
+    | "isHeld"
+    | "isContested"
+    | "isPinned"
+    | "isWriter"
+    | "fetches"
+    | "isSharedSince"
+    | "numberOf"
+    | "endTurn"
   >;
 }
 
@@ -96,6 +105,8 @@ export class Fetcher {
     const key = `${forChange ? "change" : "read"} ${missing.mayShare === true ? "shared" : "exact"} ${keyOf(missing)}`;
     const fetched = this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
     if (!forChange && this.#leases.isHeld(inodeOfRecord(missing))) this.#leases.fetches(fetched);
+    // Readers that all want to change a directory would wait for the ends of each other's turns.
+    if (forChange && missing.kind === "inode" && missing.mayShare === true) this.#leases.endTurn(missing.ino);
     return fetched;
   }
 

@@ -38,6 +38,11 @@ export class SharedNames {
     return this.#find(key, parent, name)?.dirent;
   }
 
+  /** The files behind the names of one lease. */
+  filesOf(key: LeaseKey): InodeNumber[] {
+    return this.#byKey.get(key)?.records.flatMap(({ dirent }) => (dirent?.kind === "file" ? dirent.ino : [])) ?? [];
+  }
+
   seqOf(key: LeaseKey): number {
     return this.#byKey.size === 0 ? 0 : (this.#byKey.get(key)?.seq ?? 0);
   }

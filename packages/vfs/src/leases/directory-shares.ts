@@ -4,6 +4,7 @@
  */
 import { isNameKey, RecentMap } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, Name, Recall } from "@cfs/core";
+import type { PartialState } from "../cache/partial-state.ts";
 import type { NameWish } from "../remote.ts";
 import type { Leases } from "./leases.ts";
 import { NameSeries } from "./name-series.ts";
@@ -13,6 +14,7 @@ export interface DirectorySharesParts {
   readonly remote: { readonly sharesWork?: boolean };
   readonly leases: Pick<Leases, "giveBack" | "stopSharing" | "isShared" | "isHeld">;
   readonly durableSeq: () => number;
+  readonly state: Pick<PartialState, "sharedNames" | "isInUse">;
 }
 
 /** A name goes back when it was not used for one such period. */
@@ -175,13 +177,21 @@ export class DirectoryShares {
       const isNeeded = key === this.#lastUsed || (guessedIn !== null && guessedIn !== name.guessedIn);
       if (key !== recall.key && seq <= durableSeq && !isNeeded) others.push(key);
     }
-    this.#parts.leases.giveBack(others, "none");
+    this.#giveBack(others);
     return name.seq > 0 || name.guessedIn !== null ? { ...recall, mode: "none" } : recall;
   }
 
   close(): void {
     this.#isClosed = true;
     this.#cancelTick?.();
+  }
+
+  /** Other mounts can then read the files without a recall, and this one keeps its caches. */
+  #giveBack(names: readonly LeaseKey[]): void {
+    const { leases, state } = this.#parts;
+    const files = names.flatMap((key) => state.sharedNames.filesOf(key)).filter((ino) => !state.isInUse(ino));
+    leases.giveBack(files, "read");
+    leases.giveBack(names, "none");
   }
 
   #schedule(): void {
@@ -202,7 +212,7 @@ export class DirectoryShares {
       if (!leases.isShared(key)) this.#directories.delete(key);
       else if (nowMs - activeMs >= termMs && seq <= durableSeq) leases.stopSharing(key);
     }
-    leases.giveBack(unused, "none");
+    this.#giveBack(unused);
     this.#cancelTick = null;
     this.#schedule();
   }

@@ -68,13 +68,15 @@ export async function sharedFile(bed: WaitBed, count = 50, recordBytes = 47_008)
   return { write, read };
 }
 
+type DirectorySteps = Steps<"create" | "stat" | "read" | "unlink">;
+
 /** H3 to H6: files in one directory. Each step meets a file on another mount. */
-export async function sharedDirectory(bed: WaitBed, count = 100, pauseUs = 500): Steps<"create" | "stat" | "read" | "unlink"> {
+export async function sharedDirectory(bed: WaitBed, count = 100, pauseUs = 500, nameOf = (name: string): string => name): DirectorySteps {
   const top = await prepare(bed, "all");
   const step = (shift: number, call: (kernel: SimKernel, path: string, at: number) => Promise<void>): Promise<Waits> =>
     onAll(bed, shift, (kernel, rank, counted) =>
       repeat(count, (at) =>
-        counted(kernel, () => call(kernel, `${top}/all/${rank}-${at}`, at)).then(() => kernel.caches.link.pass(pauseUs)),
+        counted(kernel, () => call(kernel, `${top}/all/${nameOf(`${rank}-${at}`)}`, at)).then(() => kernel.caches.link.pass(pauseUs)),
       ),
     );
   return {
@@ -85,13 +87,19 @@ export async function sharedDirectory(bed: WaitBed, count = 100, pauseUs = 500):
   };
 }
 
+/** The same with names that no mount can guess. */
+export function randomNames(bed: WaitBed, count = 100, pauseUs = 500): DirectorySteps {
+  return sharedDirectory(bed, count, pauseUs, (name) => createHash("shake128", { outputLength: 8 }).update(name).digest("hex"));
+}
+
 /** H7: one mount writes a file, and another one reads and deletes it. All that is one call. */
-export async function handOver(bed: WaitBed, count = 50): Steps<"handOver"> {
+export async function handOver(bed: WaitBed, count = 50, pauseUs = 0): Steps<"handOver"> {
   const [top, writer, reader] = [await prepare(bed, "inbox"), bed.kernel(0), bed.kernel(1)];
   const pass = async (counted: Counted, at: number, path = `${top}/inbox/${at}`): Promise<void> => {
     await counted(writer, () => writer.writeFile(path, contentOf(at, mediumBytes)));
     check(await counted(reader, () => reader.readFile(path), 0), at, mediumBytes);
     await counted(reader, () => reader.unlink(path), 0);
+    if (pauseUs > 0) await reader.caches.link.pass(pauseUs);
   };
   return { handOver: await bed.measure((counted) => repeat(count, (at) => pass(counted, at))) };
 }

@@ -1,7 +1,7 @@
 /** What calls wait for while many mounts change different names of one directory. */
 import { expect, test } from "vitest";
 
-import { sharedDirectory } from "./kinds-of-work.ts";
+import { randomNames, sharedDirectory } from "./kinds-of-work.ts";
 import type { SimKernel } from "./sim-kernel.ts";
 import { WaitBed } from "./wait-bed.ts";
 import type { Waits } from "./wait-bed.ts";
@@ -19,6 +19,18 @@ test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip"
   expect(steps.create.roundTrips, "names with a counter are leased ahead").toBeLessThan(0.1);
   // Many mounts would each fetch the files of all.
   for (const { sent } of mountCount > 6 ? Object.values(steps) : []) expect(sent["directory"] ?? 0).toBeLessThan(0.002);
+});
+
+test.each([4, 16])("%i new mounts with only 100 random names each wait for no timer", async (mountCount) => {
+  const { create, stat, unlink } = await randomNames(await WaitBed.open({ mountCount }), 100);
+  for (const [step, waits] of Object.entries({ create, stat, unlink })) {
+    // All mounts begin together, so `recalls` has the hellos and lookups of the first one.
+    expectOneRoundTrip(step, { ...waits, recalls: waits.releases });
+    expect.soft(waits.timers, `timers of ${step}`).toBe(0);
+  }
+  expect.soft(create.roundTrips).toBeLessThanOrEqual(1);
+  expect.soft(stat.recalls, "new files are free to read").toBeLessThan(0.01);
+  expect.soft(unlink.roundTrips, "a name brings its file along").toBeLessThan(1.045);
 });
 
 test.each([4, 16])("%i mounts that have met wait for nothing but their lookups", async (mountCount) => {

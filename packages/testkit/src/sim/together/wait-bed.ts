@@ -30,12 +30,14 @@ export interface WaitBedOptions {
   readonly bug?: Partial<MountRules>;
 }
 
-/** Averages of one call. The first four lie on its critical path. */
+/** Averages of one call. The first five lie on its critical path. */
 export interface Waits {
   /** Messages of servers to its own mount. */
   readonly roundTrips: number;
   /** Messages of other mounts. */
   readonly recalls: number;
+  /** Those of them with a release or a command. The rest are requests that came before its own. */
+  readonly releases: number;
   /** Round trips of Raft. */
   readonly commits: number;
   readonly timers: number;
@@ -103,7 +105,7 @@ export class WaitBed {
 
   async measure(work: (counted: Counted) => Promise<unknown>): Promise<Waits> {
     const { sim, servers } = this.cluster;
-    const sums = { roundTrips: 0, recalls: 0, commits: 0, timers: 0, simulatedMs: 0 };
+    const sums = { roundTrips: 0, recalls: 0, releases: 0, commits: 0, timers: 0, simulatedMs: 0 };
     const [paths, requestCount] = [new Map<string, number>(), this.#requestCount];
     let count = 0;
     this.#chains.sent.clear();
@@ -113,9 +115,11 @@ export class WaitBed {
       const result = await call();
       const causes = this.#chains.since(beginUs);
       const messages = causes.filter((cause) => cause.kind !== "timer");
+      const foreign = messages.filter(({ from }) => from !== own && from > servers.list.length);
       count += callCount;
       sums.roundTrips += messages.filter(({ to }) => to === own).length;
-      sums.recalls += messages.filter(({ from }) => from !== own && from > servers.list.length).length;
+      sums.recalls += foreign.length;
+      sums.releases += foreign.filter(({ types }) => types.includes("release") || types.includes("command")).length;
       sums.commits += Math.ceil(messages.filter(({ kind }) => kind === "Raft").length / 2);
       sums.timers += causes.length - messages.length;
       sums.simulatedMs += (sim.nowUs - beginUs) / 1000;
