@@ -41,4 +41,6 @@ test("a stream of commands leaves in larger batches until somebody waits", () =>
   expect(stream(20, 1)).toEqual([15]);
   frames.send({ head: new Uint8Array(1), payload: [] });
   expect(stream(1, 20)).toEqual([15]);
+  clock.advance(1_000);
+  expect(stream(25, 10), "no short batch has four frames").toEqual([15, 35, 140, 240]);
 });

@@ -11,7 +11,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 
 /** How long a frame waits for company, milliseconds; and how much company is enough. */
 export const lazyMs = 15;
-/** The wait for so long after a batch of at least so many frames that nobody has asked for. */
+/** The wait for so long after two close batches with so many frames that nobody has asked for. */
 const streamMs = 100;
 const streamFramesMin = 4;
 const lazyBytesMax = 1 << 20;
@@ -46,6 +46,7 @@ export class OutgoingFrames {
   #cancelLazy: (() => void) | null = null;
   #hurriedUntilMs = 0;
   #streamsUntilMs = 0;
+  #lastBatch = { atMs: 0, frameCount: 0 };
   /** The writes since the last wait for durability, and those before that wait. */
   #writeCount = 0;
   #earlierWriteCount = 0;
@@ -99,7 +100,11 @@ export class OutgoingFrames {
   }
 
   #pumpBatch(): void {
-    this.#streamsUntilMs = this.#frames.length >= streamFramesMin ? this.#parts.clock.monotonicMs() + streamMs : 0;
+    const [last, atMs, frameCount] = [this.#lastBatch, this.#parts.clock.monotonicMs(), this.#frames.length];
+    // A program that waits for other mounts between its calls never fills one short batch.
+    const recentCount = frameCount + (atMs - last.atMs < streamMs ? last.frameCount : 0);
+    this.#lastBatch = { atMs, frameCount };
+    this.#streamsUntilMs = recentCount >= streamFramesMin ? atMs + streamMs : 0;
     this.pump();
   }
 

@@ -33,6 +33,11 @@ test("a file passes to another mount with one recall and no timer", async () => 
   expect.soft(waits.timers).toBeLessThanOrEqual(0.02);
 });
 
+test("the deletes of a slow consumer share their commits", async () => {
+  const { handOver: waits } = await handOver(await WaitBed.open({ mountCount: 2 }), 100, 12_000);
+  expect(waits.sent["progress"]).toBeLessThan(1.3);
+});
+
 test("mounts that answer each other through one file stop waiting for turns", async () => {
   const bed = await WaitBed.open({ mountCount: 2 });
   const { timers } = await bed.measure(async (counted) => {
