@@ -8,6 +8,36 @@ export interface CompactableLog {
   compact(): void;
 }
 
+/** All logs are summed at one of so many ticks at least. */
+const looksMax = 20;
+
+/** A node has hundreds of logs, and only those of awake groups grow. */
+export class LogMemory {
+  readonly #awake: Iterable<CompactableLog>;
+  readonly #seenBytes: Map<CompactableLog, number> = new Map();
+  #sumBytes = 0;
+  #looksLeft = 0;
+
+  constructor(awake: Iterable<CompactableLog>) {
+    this.#awake = awake;
+  }
+
+  look(logs: Iterable<CompactableLog>, bytesMax: number): void {
+    for (const log of this.#awake) this.#see(log);
+    if (this.#sumBytes <= bytesMax && bytesMax > 0 && --this.#looksLeft > 0) return;
+    this.#seenBytes.clear();
+    [this.#sumBytes, this.#looksLeft] = [0, looksMax];
+    for (const log of logs) this.#see(log);
+    if (this.#sumBytes > bytesMax) compactLongest(this.#seenBytes.keys(), bytesMax);
+  }
+
+  #see(log: CompactableLog): void {
+    const { keptBytes } = log;
+    this.#sumBytes += keptBytes - (this.#seenBytes.get(log) ?? 0);
+    this.#seenBytes.set(log, keptBytes);
+  }
+}
+
 export function compactLongest(logs: Iterable<CompactableLog>, bytesMax: number): void {
   const all = [...logs];
   let sizeBytes = all.reduce((sum, log) => sum + log.keptBytes, 0);

@@ -250,9 +250,11 @@ export class GroupReplica<Result> {
     this.pace.tick();
     this.#idleTicks++;
     const { quiesceTicks, wakefulGroup } = this.#parts.options;
+    // To wake a group costs as much as one round of heartbeats. Only ticks end a doubt.
+    const isQuick = this.group !== (wakefulGroup ?? this.group) && this.desk.voters.length > 1 && !this.desk.doubtsMates;
     if (
       quiesceTicks > 0 &&
-      this.#idleTicks >= quiesceTicks &&
+      this.#idleTicks >= (isQuick ? quiesceTicks / 4 : quiesceTicks) &&
       this.#soft.role === "leader" &&
       this.waiters.isEmpty &&
       this.desk.nearBytes === 0

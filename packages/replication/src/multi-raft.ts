@@ -15,7 +15,7 @@ import { AppendUrgency } from "./append-urgency.ts";
 import type { CatchUpCounts } from "./catch-up.ts";
 import { EntryTraces } from "./entry-traces.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
-import { compactLongest } from "./compact-longest.ts";
+import { LogMemory } from "./compact-longest.ts";
 import { standardRules } from "./driver-rules.ts";
 import { noUpdate } from "./group-log.ts";
 import type { GroupId } from "./group-log.ts";
@@ -52,6 +52,7 @@ export class MultiRaft<Result> {
   readonly #creating: Set<GroupId> = new Set();
   readonly #awake: Set<GroupReplica<Result>> = new Set();
   readonly #ranks: PeerRanks = new PeerRanks();
+  readonly #logMemory: LogMemory = new LogMemory(this.#awake);
   #state: "open" | "broken" | "closing" | "closed" = "open";
   #broken: CfsError | null = null;
   #closing: Promise<void> | null = null;
@@ -71,7 +72,7 @@ export class MultiRaft<Result> {
         clock: parts.clock,
         isAnyAwake: () => this.#awake.size > 0,
         loneRole: () => this.#loneRole(),
-        give: (leaderTicks, otherTicks) => this.#tick(leaderTicks, otherTicks),
+        give: (leaderTicks, otherTicks, mayWait) => this.#tick(leaderTicks, otherTicks, mayWait),
       },
       options,
     );
@@ -422,7 +423,7 @@ export class MultiRaft<Result> {
     return only.role === "leader" || only.role === "follower" ? only.role : null;
   }
 
-  #tick(leaderTicks: number, otherTicks: number): void {
+  #tick(leaderTicks: number, otherTicks: number, mayWait = false): void {
     const [{ isFull }, stretch] = [this.#parts.log, stretchOf(this.#parts)];
     if (otherTicks > 0) this.#lent.tick();
     for (const replica of this.#awake) {
@@ -431,10 +432,11 @@ export class MultiRaft<Result> {
       const hasLease = replica.role === "leader" && !this.#isSpare(replica);
       for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick(stretch);
       if (isFull) replica.compact();
+      if (mayWait && replica.raft.holdsLease) continue;
       if (replica.raft.hasReady) this.#turns.add(replica);
       else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);
     }
-    compactLongest(this.#groups.values(), this.#parts.log.asksForCompaction?.() === true ? 0 : this.#options.nodeCompactBytes);
+    this.#logMemory.look(this.#groups.values(), this.#parts.log.asksForCompaction?.() === true ? 0 : this.#options.nodeCompactBytes);
     this.#turns.schedule();
     if (this.#parts.log.fileCount > 1) this.#startReclaim();
   }

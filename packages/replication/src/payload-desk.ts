@@ -466,6 +466,10 @@ export class PayloadDesk {
     return missing;
   }
 
+  get doubtsMates(): boolean {
+    return this.#doubtTicksLeft > 0;
+  }
+
   #watchMates(): void {
     const isLate = this.#mates.some((mate) => (this.#heldByOthers.get(mate) ?? 0) < this.#dueIndex);
     // One late tick is common under load, as after a garbage collection of either node.

@@ -36,7 +36,10 @@ export interface MultiRaftOptions {
   readonly skipBytes: number;
   /** For every group; `id`, `applied` and `commitGate` are the driver's. */
   readonly raft: Partial<Omit<RaftOptions, "id" | "applied" | "commitGate">>;
-  /** A leader with nothing to do for so many ticks sends its group to sleep; 0: never. Default 20. */
+  /**
+   * A leader with nothing to do for so many ticks sends its group to sleep; 0: never. Beside a
+   * wakeful group a quarter of them is enough. Default 20.
+   */
   readonly quiesceTicks: number;
   /** This group never sleeps while it has other members: its leader's lease counts for all. Default: none. */
   readonly wakefulGroup: GroupId | null;

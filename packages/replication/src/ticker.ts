@@ -22,8 +22,11 @@ export interface TickerParts {
   readonly isAnyAwake: () => boolean;
   /** The part of this node in the wakeful group, if that has a leader and no other one is awake. */
   readonly loneRole: () => "leader" | "follower" | null;
-  /** Gives so many ticks to the leaders with a lease, and so many to all others. */
-  readonly give: (leaderTicks: number, otherTicks: number) => void;
+  /**
+   * Gives so many ticks to the leaders with a lease, and so many to all others. `mayWait`: their
+   * heartbeats can leave with those of the next call.
+   */
+  readonly give: (leaderTicks: number, otherTicks: number, mayWait?: boolean) => void;
 }
 
 /** Shares of the election timeout. A learner's heartbeats may be two rests of the leader apart. */
@@ -73,13 +76,15 @@ export class Ticker {
   /** To be called before a message is taken, and before an answer by a lease. */
   pay(): void {
     if (!this.#hasLeases || !this.#parts.isAnyAwake()) return;
-    this.#payOwed();
+    // Each ping of a mount comes by here, and would wake all followers.
+    this.#payOwed(this.#rest === "leader");
     if (this.#rest === "follower") this.#later();
   }
 
-  #payOwed(): void {
+  #payOwed(mayWait = false): void {
     const owed = this.#owedTicks();
-    if (owed > 0) this.#parts.give(owed, this.#rest === null ? 0 : Math.min(owed, this.#ticksOf(followerRest)));
+    const sendsWaiting = this.#rest === "leader" && !mayWait;
+    if (owed > 0 || sendsWaiting) this.#parts.give(owed, this.#rest === null ? 0 : Math.min(owed, this.#ticksOf(followerRest)), mayWait);
   }
 
   #owedTicks(): number {

@@ -29,6 +29,21 @@ test("a resting group sends a third of the batches, keeps its lease, and wakes f
   await bed.closeAll();
 });
 
+test("questions for the lease cost a resting group no heartbeats, and do not prolong the lease", async () => {
+  const { bed, leader } = await resting(1);
+  const [{ batchCount }, { up }] = [bed, bed.node(leader)];
+  for (let count = 0; count < 90; count++) {
+    await bed.ticks(1);
+    expect(up.holdsLease(1)).toBe(true);
+    await bed.settle();
+  }
+  expect(bed.batchCount - batchCount).toBe(8 * 30);
+  bed.isCut = (from, to) => from === leader || to === leader;
+  for (let count = 0; count < 9 && up.holdsLease(1); count++) await bed.ticks(1);
+  expect(up.holdsLease(1)).toBe(false);
+  await bed.closeAll();
+});
+
 test.each([1, 2, 3])("resting followers keep their promise for ten ticks, and not longer (seed %i)", async (seed) => {
   const { bed, leader } = await resting(seed);
   const { batchCount } = bed;
@@ -45,5 +60,19 @@ test.each([1, 2, 3])("resting followers keep their promise for ten ticks, and no
   }
   expect(tickCount).toBe(10);
   expect(bed.node(leader).up.holdsLease(1)).toBe(false);
+  await bed.closeAll();
+});
+
+test("a group beside the wakeful one sleeps five ticks after its work", async () => {
+  const bed = await ShardBed.start({ driver: { wakefulGroup: 1, raft: { readMode: "lease" } } });
+  await bed.createGroup(2);
+  const leader = await bed.elect(2);
+  await bed.ticks(30);
+  const answer = watched(bed.node(leader).up.propose(2, text("a=1")));
+  await bed.ticks(3);
+  expect(answer.value).not.toBeNull();
+  expect(bed.nodes.map(({ up }) => up.awakeCount)).toEqual([1, 1, 1]);
+  await bed.ticks(4);
+  expect(bed.nodes.map(({ up }) => up.awakeCount)).toEqual([0, 0, 0]);
   await bed.closeAll();
 });
