@@ -168,35 +168,36 @@ export function readMessage(reader: ByteReader): Message {
   }
 }
 
-function readFixed(reader: ByteReader, type: Exclude<Message["type"], "append" | "snapshot">, envelope: Envelope): Message {
+/** A spread in the middle of a literal would cost a call into the runtime for each later field. */
+function readFixed(reader: ByteReader, type: Exclude<Message["type"], "append" | "snapshot">, { from, to, term }: Envelope): Message {
   switch (type) {
     case "vote": {
       const bits = readFlags(reader, 3);
       const [preVote, force] = [(bits & 1) !== 0, (bits & 2) !== 0];
-      return { type, ...envelope, preVote, force, lastIndex: reader.varint(), lastTerm: reader.varint() };
+      return { type, from, to, term, preVote, force, lastIndex: reader.varint(), lastTerm: reader.varint() };
     }
     case "voteReply": {
       const bits = readFlags(reader, 3);
-      return { type, ...envelope, preVote: (bits & 1) !== 0, granted: (bits & 2) !== 0 };
+      return { type, from, to, term, preVote: (bits & 1) !== 0, granted: (bits & 2) !== 0 };
     }
     case "appendReply": {
       const rejected = readFlags(reader, 1) !== 0;
-      return { type, ...envelope, rejected, index: reader.varint(), hintIndex: reader.varint(), hintTerm: reader.varint() };
+      return { type, from, to, term, rejected, index: reader.varint(), hintIndex: reader.varint(), hintTerm: reader.varint() };
     }
     case "heartbeat": {
       const quiesce = readFlags(reader, 1) !== 0;
-      return { type, ...envelope, quiesce, commit: reader.varint(), round: reader.varint() };
+      return { type, from, to, term, quiesce, commit: reader.varint(), round: reader.varint() };
     }
     case "heartbeatReply":
-      return { type, ...envelope, round: reader.varint() };
+      return { type, from, to, term, round: reader.varint() };
     case "snapshotReply":
-      return { type, ...envelope, stream: reader.varint(), nextOffset: reader.varint() };
+      return { type, from, to, term, stream: reader.varint(), nextOffset: reader.varint() };
     case "timeoutNow":
-      return { type, ...envelope };
+      return { type, from, to, term };
     case "readIndex":
-      return { type, ...envelope, context: reader.varint() };
+      return { type, from, to, term, context: reader.varint() };
     case "readIndexReply":
-      return { type, ...envelope, context: reader.varint(), index: reader.varint() };
+      return { type, from, to, term, context: reader.varint(), index: reader.varint() };
     default:
       return unreachable(type, "message of a known type");
   }
@@ -222,7 +223,7 @@ function readAppend(reader: ByteReader, envelope: Envelope): AppendMessage {
     entries.push({ term, index, kind, data: reader.bytes() });
   }
   if (term > envelope.term) throw corrupt("has entries of a later term than its own");
-  return { type: "append", ...envelope, prevIndex, prevTerm, commit, entries };
+  return { type: "append", from: envelope.from, to: envelope.to, term: envelope.term, prevIndex, prevTerm, commit, entries };
 }
 
 function readSnapshot(reader: ByteReader, envelope: Envelope): SnapshotMessage {
