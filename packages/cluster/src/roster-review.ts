@@ -36,6 +36,8 @@ export interface Round extends Roster {
   readonly told: Map<number, string>;
   readonly ended: PromiseWithResolvers<string>;
   isServing: boolean;
+  /** The best leaders for these reports and nodes. Most beats change neither. */
+  plan?: { readonly shards: ReplicaOverview["shards"]; readonly nodesText: string; readonly wanted: readonly number[] };
   /** What the coordinator has found at its last looks, and since when. */
   found: { readonly text: string; readonly sinceMs: number; isLogged: boolean };
 }
@@ -49,8 +51,8 @@ function healthyNodes({ pulses, owners, overview }: Round, self: number): Readon
   const unreached = (node: number): readonly number[] => pulses.get(node)?.unreached ?? [];
   // A node that has just come back is not reached by all yet, and must not displace them.
   const costOf = (node: number): number => unreached(node).length + (serving.has(node) ? 0 : pulses.size);
-  const voters = new Set(overview.shards.flatMap((shard) => shard.voters));
-  const others = [...pulses.keys()].filter((node) => voters.has(node)).toSorted((one, other) => costOf(one) - costOf(other) || one - other);
+  const isVoter = (node: number): boolean => overview.shards.some(({ voters }) => voters.includes(node));
+  const others = [...pulses.keys()].filter(isVoter).toSorted((one, other) => costOf(one) - costOf(other) || one - other);
   const healthy = new Set<number>();
   const shunned = new Set(unreached(self));
   for (const node of others) {
@@ -62,6 +64,21 @@ function healthyNodes({ pulses, owners, overview }: Round, self: number): Readon
   return healthy;
 }
 
+function wantedLeaders(round: Round, healthy: ReadonlySet<number>, resting: readonly number[]): readonly number[] {
+  const [{ owners, plan }, { shards }, nodesText] = [round, round.overview, [[...healthy], resting].join("/")];
+  if (plan?.shards === shards && plan.nodesText === nodesText) return plan.wanted;
+  const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
+  const wanted = spreadLeaders(
+    owners.map((leader, shard) => {
+      const fit = fits.get(shard) ?? [];
+      const left = fit.filter((node) => healthy.has(node) && (node === leader || !resting.includes(node)));
+      return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
+    }),
+  );
+  round.plan = { shards, nodesText, wanted };
+  return wanted;
+}
+
 /** Null while the roster should stay. */
 export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verdict | null {
   const { clock, logger, isBusy, replicas } = parts;
@@ -71,16 +88,9 @@ export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verd
   const back = isWhole ? undefined : beat.up.find((node) => round.pulses.has(node) && !round.known.includes(node));
   if (back !== undefined) return { wanted: owners, reason: `server ${back} is back, and some shards wait` };
   if (shards.length + overview.dark.shards.length < owners.length) return null;
-  const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
   const reached = healthyNodes(round, replicas.self);
   const healthy = new Set([...reached].filter((node) => !parts.isUnfit(node)));
-  const wanted = spreadLeaders(
-    owners.map((leader, shard) => {
-      const fit = fits.get(shard) ?? [];
-      const left = fit.filter((node) => healthy.has(node) && (node === leader || !parts.isResting(node)));
-      return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
-    }),
-  );
+  const wanted = wantedLeaders(round, healthy, [...healthy].filter(parts.isResting));
   const losers = owners.filter((node, shard) => node !== wanted[shard]);
   const isReady = overview.isCurrent && !shards.some(({ isMoving }) => isMoving);
   const text = JSON.stringify([wanted, beat.up, beat.voters, isReady]);

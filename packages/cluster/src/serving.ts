@@ -5,6 +5,7 @@
  * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
  * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
+import { isDeepStrictEqual } from "node:util";
 import { CfsError, patient, pause, stretchOf } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
 import type { Holders, Legacy, Roster, Stamp } from "@cfs/engine";
@@ -74,7 +75,7 @@ export class Serving<Service extends Served> {
   #owners: readonly number[] = [];
   /** The newest of this epoch. */
   #lastBeat: Beat | null = null;
-  #reportText = "";
+  #lastReport: Pulse["replicas"] = null;
   /** The coordinator repeats it with each attempt, and says nothing when one succeeds. */
   #lost = { text: "", untilMs: 0 };
   #servers: readonly string[] = [];
@@ -322,9 +323,10 @@ export class Serving<Service extends Served> {
   /** A report has kilobytes and rarely changes. After a lost answer the next beat has news. */
   #newReport(isNeeded: boolean): Pulse["replicas"] {
     const report = this.#host.report;
-    const [before, text] = [this.#reportText, JSON.stringify(report)];
-    this.#reportText = text;
-    return isNeeded || text !== before ? report : null;
+    // The list of shards mostly is the same object, which makes this quick.
+    const isNews = !isDeepStrictEqual(report, this.#lastReport);
+    this.#lastReport = report;
+    return isNeeded || isNews ? report : null;
   }
 
   #leave(): void {

@@ -152,9 +152,9 @@ export class Neighbours {
 
   #connect(): void {
     const { replicas, links, onAddresses } = this.#parts;
-    const { map, voters, heldGroups, self } = replicas;
+    const { map, voters, self } = replicas;
     const { nodes = [], mapEpoch = -1 } = map ?? {};
-    const needsAll = nodes.length <= metadataNodesMax || heldGroups.length > 1 || voters.includes(self);
+    const needsAll = nodes.length <= metadataNodesMax || voters.includes(self) || replicas.heldGroups.length > 1;
     const facts = [mapEpoch, needsAll, voters].join();
     if (facts === this.#connectedFor) return;
     this.#connectedFor = facts;

@@ -34,6 +34,8 @@ export interface ReplicaKeeperParts {
 }
 
 const lookMs = 250;
+/** One of so many looks reads what scrubs have found in each shard. */
+const verdictStride = 4;
 /** A learner that lacks no more entries is as good as the others. */
 const entriesBehindMax = 1_000;
 /** So many shards at most send a snapshot at a time. Each needs some MiB on both nodes. */
@@ -56,6 +58,8 @@ export class ReplicaKeeper {
   readonly #exposed: Map<GroupId, number> = new Map();
   /** Describes the cluster for which all shards were at their goal. */
   #settledFor = "";
+  #verdicts = "";
+  #lookCount = 0;
   #report: Omit<ReplicaReport, "hasExposedPayloads"> | null = null;
 
   constructor(parts: ReplicaKeeperParts) {
@@ -71,7 +75,9 @@ export class ReplicaKeeper {
   /** Null before the first look. */
   get report(): ReplicaReport | null {
     if (this.#report === null) return null;
-    const shards = this.#report.shards.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
+    const found = this.#report.shards;
+    const shards =
+      this.#exposed.size === 0 ? found : found.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
     const { catchingUp } = this.#lags;
     return { ...this.#report, shards, lagging: this.#lagging, catchingUp, hasExposedPayloads: this.#exposed.size > 0 };
   }
@@ -83,7 +89,8 @@ export class ReplicaKeeper {
     if (map === null || beat === null) return;
     this.#lagging = this.#lags.look(beat.up);
     const basis = basisOf(map.mapEpoch, beat);
-    const facts = `${basis}/${map.rulesVersion}/${this.#parts.groups.map((group) => this.#outvotedIn(group)).join(";")}`;
+    if (this.#lookCount++ % verdictStride === 0) this.#verdicts = this.#parts.groups.map((group) => this.#outvotedIn(group)).join(";");
+    const facts = `${basis}/${map.rulesVersion}/${this.#verdicts}`;
     if (facts !== this.#settledFor) this.#settledFor = (await this.#move(map, beat, basis)) ? facts : "";
     await this.#packExposed();
   }

@@ -15,3 +15,15 @@ test("the progress of a voter keeps the part of a leader that is done, until all
   note(2, true);
   expect(overview.catchingUp).toMatchObject([{ doneBytes: 10 }]);
 });
+
+test("shards and shares are worked out once for each report", () => {
+  const overview = new ReplicaOverview([1], () => "", { shards: [], missing: [] });
+  for (const voters of [[1], [1, 2]]) {
+    const shards = [{ shard: 0, voters, learners: [], fit: voters, isMoving: false, floor: null }];
+    overview.note(1, { basis: "", shards, hasExposedPayloads: false });
+    const first = { shards: overview.shards, shares: overview.shares };
+    expect([first.shards, Object.keys(first.shares).map(Number)]).toEqual([shards, voters]);
+    expect(overview.shards).toBe(first.shards);
+    expect(overview.shares).toBe(first.shares);
+  }
+});

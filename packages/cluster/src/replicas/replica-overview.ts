@@ -23,6 +23,9 @@ export class ReplicaOverview {
   /** By voter that still lags: what it has got from leaders that are done with it. */
   readonly #finishedBytes = new Map<number, number>();
   readonly #reports = new Map<number, ReplicaReport>();
+  /** Each beat needs both, and reports are rare. */
+  #shards: readonly ShardReport[] | null = null;
+  #shares: Beat["shares"] | null = null;
 
   /** `basis`: what a report that is up to date names. */
   constructor(owners: readonly number[], basis: () => string, dark: Darkness, isStep = false) {
@@ -35,6 +38,7 @@ export class ReplicaOverview {
   note(node: number, report: ReplicaReport): void {
     const before = this.#reports.get(node)?.catchingUp ?? [];
     this.#reports.set(node, report);
+    this.#shards = this.#shares = null;
     for (const { node: voter, totalBytes } of before) {
       if (report.lagging?.includes(voter) !== true) this.#finishedBytes.set(voter, (this.#finishedBytes.get(voter) ?? 0) + totalBytes);
     }
@@ -43,7 +47,8 @@ export class ReplicaOverview {
 
   /** In ascending order, without the dark ones; incomplete until all nodes have reported. */
   get shards(): readonly ShardReport[] {
-    return [...this.#reports.values()].flatMap(({ shards }) => shards).toSorted((one, other) => one.shard - other.shard);
+    this.#shards ??= [...this.#reports.values()].flatMap(({ shards }) => shards).toSorted((one, other) => one.shard - other.shard);
+    return this.#shards;
   }
 
   /** All leaders knew the cluster as it is now. */
@@ -94,6 +99,7 @@ export class ReplicaOverview {
 
   /** Empty until all nodes have reported. */
   get shares(): Beat["shares"] {
+    if (this.#shares !== null) return this.#shares;
     const { shards } = this;
     const shares: Record<number, { replicas: number; leads: number }> = {};
     for (const { shard, voters, learners } of shards.length + this.dark.shards.length < this.#owners.length ? [] : shards) {
@@ -103,6 +109,6 @@ export class ReplicaOverview {
         if (this.#owners[shard] === node) share.leads++;
       }
     }
-    return shares;
+    return (this.#shares = shares);
   }
 }

@@ -16,10 +16,13 @@ export interface SpareReplicasParts {
 
 /** These share their flushes. More would take the store away from the shards that work. */
 const releasesMax = 32;
+/** Without spares a node counts again after so many beats, or when its share changes. */
+const calmBeats = 8;
 
 export class SpareReplicas {
   readonly #parts: SpareReplicasParts;
   #isBusy = false;
+  #calm = { dueCount: 0, beatsLeft: 0 };
 
   constructor(parts: SpareReplicasParts) {
     this.#parts = parts;
@@ -27,7 +30,9 @@ export class SpareReplicas {
 
   /** Returns the shards to ask about. `dueCount`: the replicas that this node should have. */
   question(dueCount: number): readonly number[] {
+    if (dueCount === this.#calm.dueCount && --this.#calm.beatsLeft > 0) return [];
     const { heldGroups } = this.#parts.replicas;
+    this.#calm = { dueCount, beatsLeft: heldGroups.length > dueCount ? 0 : calmBeats };
     return heldGroups.length > dueCount ? heldGroups.map((group) => group - 1) : [];
   }
 
