@@ -1,7 +1,7 @@
 /**
- * Copies what is still needed of segments to new ones, so that the old ones can go: of thin
- * segments (thin-segments.ts), of those with too few fragments (narrow-segments.ts), and of
- * those that the collector chooses (garbage-collector.ts).
+ * Copies what is still needed of segments to new ones, so that the old ones can go: of thin and
+ * hollow segments (thin-segments.ts, hollow-segments.ts), of those with too few fragments
+ * (narrow-segments.ts), and of those that the collector chooses (garbage-collector.ts).
  *
  * The state says who needs it (back-references.ts). Where it cannot, the segment's own table says
  * for each chunk where it was packed from, and the chunk's count of bytes says whether those are
@@ -30,7 +30,7 @@ import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
 import { SegmentCopy } from "./segment-copy.ts";
-import { codeForGain, isCheaperAs } from "./waste-rules.ts";
+import { codeForGain, isCheaperAs, turnShareOf } from "./waste-rules.ts";
 
 /** Of one copy: they bound how long the caller waits. */
 const segmentsMax = 8;
@@ -144,7 +144,8 @@ export class Compactor {
       const made: SegmentId[] = [];
       const { planner } = this.#parts.store;
       const count = this.#copyCount;
-      await inParallel(isJoin ? [ids] : slicesOf(ids, Math.max(segmentsMax, Math.ceil(ids.length / count))), count, async (some) => {
+      const lengthMin = segmentsPerCopy(ids.flatMap((id) => this.#parts.shards.ofSegment(id).state.segment(id) ?? []));
+      await inParallel(isJoin ? [ids] : slicesOf(ids, Math.max(lengthMin, Math.ceil(ids.length / count))), count, async (some) => {
         const copy = this.newCopy();
         copy.onStored = (id) => void made.push(id);
         copy.isExact = true;
@@ -218,7 +219,7 @@ export class Compactor {
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
     const movedBefore = this.bytesMoved;
     const taken = segments.filter(({ id }) => this.isReadyFor(id)).slice(0, this.segmentsPerTurn);
-    await inParallel(slicesOf(taken, segmentsMax), this.#copyCount, (some) => this.#copy(some, begun));
+    await inParallel(slicesOf(taken, segmentsPerCopy(taken)), this.#copyCount, (some) => this.#copy(some, begun));
     return this.bytesMoved - movedBefore;
   }
 
@@ -321,6 +322,12 @@ export class Compactor {
   close(): Promise<void> {
     return this.#runs.ended();
   }
+}
+
+/** A turn has only a few large segments, and they too should be copied side by side. */
+function segmentsPerCopy(segments: readonly Segment[]): number {
+  const shares = segments.reduce((sum, one) => sum + turnShareOf(one), 0);
+  return shares === 0 ? segmentsMax : Math.max(1, Math.round((segmentsMax * segments.length) / shares));
 }
 
 /** Extents of a range of a file, and of its versions, that point at one chunk. */

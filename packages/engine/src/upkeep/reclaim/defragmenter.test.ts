@@ -44,6 +44,7 @@ function manual(bed: EngineBed, changes: Partial<DefragmenterParts> = {}) {
     goals: bed.work.goals,
     compactor,
     worker,
+    hollow: { suggest: () => undefined },
     isTroubled: () => false,
     clock,
     ...changes,
@@ -89,6 +90,19 @@ test("it waits for a quiet file and a healthy cluster, and a step moves 6 MiB", 
   await finish();
   expect(await bed.check()).toEqual([]);
   expect([defragmenter.bytesMoved, defragmenter.waitingBytes]).toEqual([8 * mebi, 0]);
+});
+
+test("it leaves the rest of a large segment to its next step, or to a later copy", async () => {
+  await using bed = await EngineBed.start();
+  const suggest = vi.fn<DefragmenterParts["hollow"]["suggest"]>();
+  const { defragmenter, finish } = manual(bed, { hollow: { suggest } });
+  const [ino, { writer }] = [await bed.create(), bed.work];
+  vi.spyOn(writer, "write").mockImplementationOnce((pieces) => writer.write(pieces, { target: { k: 4, m: 2 } }));
+  await bed.write(...Array.from({ length: 7 }, (_, at) => ({ ino, offsetBytes: at * mebi, lengthBytes: mebi })));
+  await overwrite(bed, ino, 3);
+  await finish();
+  expect([defragmenter.bytesMoved, bed.work.compactor.bytesMoved]).toEqual([3 * mebi, 0]);
+  expect(suggest.mock.calls.map(([{ liveBytes }]) => liveBytes)).toEqual([4 * mebi]);
 });
 
 test("a read finds what was fragmented before; clones and evicted data stay", async () => {

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Logger, SegmentId } from "@cfs/core";
-import { shardOfSegment } from "@cfs/namespace";
+import { isLarge, shardOfSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { wideRawBytesMax } from "@cfs/native";
 import { isCold } from "@cfs/storage";
@@ -132,7 +132,7 @@ export class SegmentCopy {
     const key = [shardOfSegment(segment.id), target.k, target.m, target.hasOwnCode, target.driveClass, isResting, coldOwner].join();
     const { storedBytes = 1, rawBytes = 1 } = segment.chunks[source.chunkIndex] ?? {};
     for (const piece of pieces) {
-      if (this.#isFull(this.#loads.get(key), piece)) await this.#store(key);
+      if (this.#isFull(this.#loads.get(key), piece, segment)) await this.#store(key);
       const load: Load = this.#loads.get(key) ?? { target, isResting, coldOwner, pieces: [], sizeBytes: 0, storedBytes: 0, references: 0 };
       this.#loads.set(key, load);
       const begin = piece.rawOffsetBytes - source.rawOffsetBytes;
@@ -146,12 +146,15 @@ export class SegmentCopy {
     if ([...this.#loads.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > heldBytesMax) await this.flush();
   }
 
-  #isFull(load: Load | undefined, next: MovedPiece): boolean {
+  #isFull(load: Load | undefined, next: MovedPiece, source: Segment): boolean {
     if (load === undefined) return false;
     const { target, isResting, pieces, sizeBytes, storedBytes, references } = load;
     if (pieces.length >= piecesMax || references + next.references.length > referencesMax) return true;
     const rawBytesMax = isResting ? wideRawBytesMax(target.k) : this.#parts.writer.rawBytesMax;
-    if (sizeBytes + next.lengthBytes + pieceOverheadBytes > rawBytesMax) return true;
+    // A stream has chunks of 1 MiB, and each would get a segment. The limit has room for a few
+    // entries.
+    const spareBytes = !isResting && pieces.length === 1 && isLarge(source) ? 2 * pieceOverheadBytes : 0;
+    if (sizeBytes + next.lengthBytes + pieceOverheadBytes > rawBytesMax + spareBytes) return true;
     return storedBytes >= Math.max(fullBytesMin, target.k * this.#parts.store.rooms.fragmentBytesMax);
   }
 

@@ -1,16 +1,18 @@
 /**
  * Gives the compactor the segments that are more than half garbage, the emptiest of each shard
  * first. One turn follows the other, unless programs write: then each shard gets one in a step.
+ * A large segment settles first.
  */
 import { isDefect } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
-import { isThin, segmentOfKey, thinRange } from "@cfs/namespace";
-import type { Segment } from "@cfs/namespace";
+import { isLarge, isThin, segmentOfKey, thinRange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { Compactor } from "./compactor.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import { QueueCursor, segmentQueue } from "./queue-cursor.ts";
+import { SettlingSegments } from "./settling-segments.ts";
+import { turnShareOf } from "./waste-rules.ts";
 
 export interface ThinSegmentsParts {
   readonly shards: Pick<Shards, "list">;
@@ -24,6 +26,7 @@ export interface ThinSegmentsParts {
 
 interface Place {
   readonly cursor: QueueCursor;
+  readonly settling: SettlingSegments;
   /** The rest of the last page. */
   ids: SegmentId[];
 }
@@ -31,6 +34,8 @@ interface Place {
 /** The other work of the compactor waits for so long at most. */
 const stepMs = 4_000;
 const retryMs = 1_000;
+/** A stream stores a segment at least once in a second. */
+const times = { quietMs: 3_000, waitMsMax: 30_000 } as const;
 /** More than this in a step or its pause makes a node busy. */
 const quietBytes = 1 << 20;
 
@@ -45,7 +50,8 @@ export class ThinSegments {
   }
 
   #placeOf(shard: Shard): Place {
-    if (!this.#places.has(shard)) this.#places.set(shard, { cursor: new QueueCursor(segmentQueue(shard, thinRange)), ids: [] });
+    if (!this.#places.has(shard))
+      this.#places.set(shard, { cursor: new QueueCursor(segmentQueue(shard, thinRange)), settling: new SettlingSegments(times), ids: [] });
     return this.#places.get(shard) as Place;
   }
 
@@ -59,7 +65,8 @@ export class ThinSegments {
       movedBytes = 0;
       for (const shard of shards.list) {
         const place = this.#placeOf(shard);
-        if (this.#isClosed || !shard.isLed || (place.ids.length === 0 && !place.cursor.isDue(beginMs))) continue;
+        if (this.#isClosed || !shard.isLed || (place.ids.length === 0 && !place.cursor.isDue(beginMs) && !place.settling.isDue(beginMs)))
+          continue;
         movedBytes += (await shard.turn(() => this.#turn(shard, place)).catch((reason: unknown) => void failures.push(reason))) ?? 0;
       }
     } while (movedBytes > 0 && failures.length === 0 && clock.monotonicMs() < beginMs + stepMs && this.#isCalm);
@@ -77,14 +84,17 @@ export class ThinSegments {
   async #turn({ state }: Shard, place: Place): Promise<number> {
     const { compactor, collector, clock } = this.#parts;
     if (place.ids.length === 0) place.ids = (await place.cursor.next(clock.monotonicMs())).map(segmentOfKey);
-    if (place.ids.length === 0 || collector.takesThin) return 0;
+    const [nowMs, countMax] = [clock.monotonicMs(), compactor.segmentsPerTurn];
+    if ((place.ids.length === 0 && !place.settling.isDue(nowMs)) || collector.takesThin) return 0;
     // Some may rest, or their copy may fail.
-    place.cursor.comeBackAt(clock.monotonicMs() + retryMs);
-    const thin: Segment[] = [];
-    for (const countMax = compactor.segmentsPerTurn; thin.length < countMax && place.ids.length > 0;) {
+    place.cursor.comeBackAt(nowMs + retryMs);
+    const thin = place.settling.take(state, nowMs, countMax).filter(isThin);
+    for (let count = thin.reduce((sum, one) => sum + turnShareOf(one), 0); count < countMax && place.ids.length > 0;) {
       const id = place.ids.shift() as SegmentId;
-      const segment = compactor.isReadyFor(id) ? state.segment(id) : null;
-      if (segment !== null && isThin(segment)) thin.push(segment);
+      const segment = compactor.isReadyFor(id) && !thin.some((one) => one.id === id) ? state.segment(id) : null;
+      if (segment === null || !isThin(segment) || (isLarge(segment) && place.settling.add(segment, nowMs))) continue;
+      thin.push(segment);
+      count += turnShareOf(segment);
     }
     return thin.length === 0 || this.#isClosed ? 0 : await compactor.compact(thin);
   }

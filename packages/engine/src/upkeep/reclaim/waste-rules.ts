@@ -2,8 +2,8 @@
  * Which copies pay, and how much may be copied at a time (docs/adr/0096-garbage.md). Pure.
  */
 import type { Code } from "@cfs/core";
-import { fragmentHeaderBytes, gradeCount, storedBytesOf } from "@cfs/namespace";
-import type { Segment } from "@cfs/namespace";
+import { fragmentHeaderBytes, gradeCount, smallSegmentBytes, storedBytesOf } from "@cfs/namespace";
+import type { ChunkRecord, Segment } from "@cfs/namespace";
 import type { Planner, Target } from "@cfs/storage";
 
 /** All in bytes of file data. */
@@ -50,6 +50,28 @@ export function footprintOf({ k, fragmentBytes }: Pick<Segment, "k" | "fragmentB
 
 export function sumOfLive(segments: readonly Segment[]): number {
   return segments.reduce((sum, { liveBytes }) => sum + liveBytes, 0);
+}
+
+/** In a turn of the compactor it counts as so many small segments. */
+export function turnShareOf({ liveBytes }: Pick<Segment, "liveBytes">): number {
+  return Math.max(1, Math.round(liveBytes / smallSegmentBytes));
+}
+
+/** Whether some neighbouring chunks that would fill a small segment are more than half garbage. */
+export function hasThinPart({ chunks }: Pick<Segment, "chunks">): boolean {
+  const usedBytesOf = ({ extentBytes, rawBytes }: ChunkRecord): number => Math.min(extentBytes, rawBytes);
+  let [begin, rawBytes, usedBytes] = [0, 0, 0];
+  for (const last of chunks) {
+    rawBytes += last.rawBytes;
+    usedBytes += usedBytesOf(last);
+    while (rawBytes >= smallSegmentBytes) {
+      if (2 * usedBytes < rawBytes) return true;
+      const first = chunks[begin++] as ChunkRecord;
+      rawBytes -= first.rawBytes;
+      usedBytes -= usedBytesOf(first);
+    }
+  }
+  return false;
 }
 
 export function gainShareOf(segments: readonly Segment[]): number {
