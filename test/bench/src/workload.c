@@ -3,6 +3,7 @@
  * object. Its field "errs" counts the system calls that failed.
  *
  *     workload write FILE MIB                     write in calls of 1 MiB, then fsync
+ *     workload write-text FILE MIB                the same with bytes that LZ4 halves
  *     workload read-back FILE                     read it, and check the number of each MiB
  *     workload verify FILE                        compare every byte of what write or stall wrote
  *     workload stall FILE SECONDS MIB             write, and print the longest pause
@@ -88,6 +89,11 @@ static void make_noise(void) {
   uint64_t state = 88172645463325252u, *words = allocate(NOISE_BYTES);
   for (int i = 0; i < NOISE_BYTES / 8; i++) words[i] = xorshift(&state);
   noise = (char *)words;
+}
+
+/* Half of each line of 128 bytes becomes a phrase that all lines have. */
+static void make_text(void) {
+  for (int at = 128; at < NOISE_BYTES; at += 128) memcpy(noise + at, noise, 68);
 }
 
 /* One MiB of a large file. It begins with its number. Call this for 0, 1, 2 and so on. */
@@ -296,9 +302,10 @@ int main(int count, char **words) {
   verb = words[1];
   path = words[2];
   make_noise();
+  if (is("write-text")) make_text();
   if (count == 3 && is("mkdirs")) make_tree();
   else if (count == 3 && (is("read-back") || is("verify"))) read_large(is("verify"));
-  else if (count == 4 && is("write")) write_large(atoi(words[3]));
+  else if (count == 4 && (is("write") || is("write-text"))) write_large(atoi(words[3]));
   else if (count == 5 && is("stall")) measure_stall(atof(words[3]), atoi(words[4]));
   else if (count == 5) run_threaded(words[3], words[4]);
   else errx(2, "unknown step %s, or a wrong number of arguments", verb);
