@@ -7,9 +7,10 @@ use crate::reports::Outcome;
 use crate::view::View;
 use cfs_store::{BLOCK_BYTES, CRCS_OFFSET, FragmentHeader, first_bad_block};
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-/// Their checksums take up to 5 MiB.
+/// Their checksums take up to 8 MiB.
 const KNOWN_MAX: usize = 2048;
 
 /// What the plan says about a fragment, and its header must repeat.
@@ -41,10 +42,17 @@ impl Fetch {
         (name == self.name).then(|| page[CRCS_OFFSET..][..4 * header.block_count()].into())
     }
 
-    pub(crate) fn verify(&self, checksums: Option<Arc<[u8]>>, known: &KnownChecksums) -> Outcome {
+    /// The range has whole blocks of the target.
+    pub(crate) fn is_good(&self, range: Range<usize>, checksums: &[u8]) -> bool {
+        let first_block = self.first_block + range.start / BLOCK_BYTES;
+        are_good_blocks(&self.target.as_ref()[range], checksums, first_block)
+    }
+
+    /// The first `good_bytes` have passed with these checksums already.
+    pub(crate) fn verify(&self, checksums: Option<Arc<[u8]>>, good_bytes: usize, known: &KnownChecksums) -> Outcome {
         let Some(checksums) = checksums else { return Outcome::WrongHeader };
         let blocks = self.target.as_ref();
-        let is_good = are_good_blocks(blocks, &checksums, self.first_block);
+        let is_good = self.is_good(good_bytes..blocks.len(), &checksums);
         let mut known = lock(&known.0);
         if known.len() >= KNOWN_MAX {
             known.clear();

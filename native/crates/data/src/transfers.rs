@@ -43,6 +43,8 @@ struct Fetching {
     /// The bits of the requests that have no reply yet.
     due: u64,
     checksums: Option<Arc<[u8]>>,
+    /// So much of the target has passed with these checksums.
+    good_bytes: usize,
     errno: u16,
     receipt: Receipt,
     _load: Load,
@@ -69,6 +71,17 @@ struct Arriving {
     id: u64,
     header_left: usize,
     blocks_left: usize,
+}
+
+impl Arriving {
+    /// A block that still lies in the cache costs a quarter of the time.
+    fn verify_new_blocks(&mut self) {
+        let Fetching { fetch, checksums: Some(checksums), good_bytes, .. } = &mut self.fetching else { return };
+        let end = (fetch.target.length() - self.blocks_left) / BLOCK_BYTES * BLOCK_BYTES;
+        if self.blocks_left > 0 && fetch.is_good(*good_bytes..end, checksums) {
+            *good_bytes = end;
+        }
+    }
 }
 
 #[derive(Default)]
@@ -110,7 +123,7 @@ impl Transfers {
             self.unsent.push_back(Message { start: [message_start(head.len(), 0), head].concat(), push: None });
             due |= bits;
         }
-        self.fetches.insert(self.last_id, Fetching { fetch, due, checksums, errno: 0, receipt, _load: load });
+        self.fetches.insert(self.last_id, Fetching { fetch, due, checksums, good_bytes: 0, errno: 0, receipt, _load: load });
     }
 
     /// `write` returns how many bytes the stream has taken.
@@ -167,6 +180,10 @@ impl Transfers {
             target[filled..][..blocks.len()].copy_from_slice(blocks);
             arriving.header_left -= header.len();
             arriving.blocks_left -= blocks.len();
+            if !header.is_empty() && arriving.header_left == 0 {
+                arriving.fetching.checksums = arriving.fetching.fetch.checksums_in(&self.page);
+            }
+            arriving.verify_new_blocks();
             let Some(whole) = self.arriving.take_if(|arriving| arriving.header_left + arriving.blocks_left == 0) else { return Ok(()) };
             self.arrived(whole, known);
         }
@@ -186,16 +203,13 @@ impl Transfers {
         Some(Arriving { fetching, id: id & !BOTH, header_left, blocks_left })
     }
 
-    fn arrived(&mut self, Arriving { mut fetching, id, .. }: Arriving, known: &KnownChecksums) {
-        if !self.page.is_empty() {
-            fetching.checksums = fetching.fetch.checksums_in(&self.page);
-        }
+    fn arrived(&mut self, Arriving { fetching, id, .. }: Arriving, known: &KnownChecksums) {
         if fetching.due != 0 {
             self.fetches.insert(id, fetching);
             return;
         }
-        let Fetching { fetch, checksums, errno, receipt, .. } = fetching;
-        receipt.report(if errno == 0 { fetch.verify(checksums, known) } else { Outcome::Refused(errno) });
+        let Fetching { fetch, checksums, good_bytes, errno, receipt, .. } = fetching;
+        receipt.report(if errno == 0 { fetch.verify(checksums, good_bytes, known) } else { Outcome::Refused(errno) });
     }
 }
 

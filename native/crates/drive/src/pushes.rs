@@ -10,7 +10,7 @@ use crate::buffers::{Buffer, Buffers};
 use crate::lock;
 use crate::mailbox::Mailbox;
 use crate::reports::Reports;
-use cfs_store::{BLOCK_BYTES, BLOCKS_MAX, CRCS_OFFSET, FragmentHeader, HEADER_BYTES, first_bad_block, signature};
+use cfs_store::{BLOCK_BYTES, BLOCKS_MAX, CRCS_OFFSET, FragmentHeader, HEADER_BYTES, verified_signature};
 use cfs_wire::{Catcher, Verdict};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -192,12 +192,10 @@ fn begin_check(fragment: Fragment, order: Order) {
 pub fn proof_of(fragment: &[u8], seed: &[u8]) -> Option<Vec<u8>> {
     let (page, payload) = fragment.split_at_checked(HEADER_BYTES)?;
     let header = FragmentHeader::decode(page).ok().filter(|header| header.fragment_bytes as usize == payload.len())?;
-    if first_bad_block(payload, &page[CRCS_OFFSET..], 0, header.block_count()) != Ok(None) {
-        return None;
-    }
+    let signature = verified_signature(payload, &page[CRCS_OFFSET..], seed)?;
     let inside = |at: u32| (at as usize).saturating_sub(usize::from(header.index) * payload.len()).min(payload.len());
     let table_part = &payload[inside(header.segment_bytes - header.table_bytes)..inside(header.segment_bytes)];
-    Some([page, &signature(payload, seed), table_part].concat())
+    Some([page, &signature, table_part].concat())
 }
 
 /// Receives the pushes of one link.

@@ -82,7 +82,8 @@ impl Packer {
         check_pieces(pieces, options)?;
         let Packer { compressor, gathered, compressed } = self;
         gather(pieces, gathered);
-        let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed, base: None };
+        let mut reducer =
+            Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed, base: None, raw_count: 0 };
         let mut planned = Vec::new();
         let mut entries = Vec::with_capacity(pieces.len());
         let mut gathered_at = 0;
@@ -177,6 +178,11 @@ struct Base<'a> {
     at: usize,
 }
 
+/// After so many raw chunks in a row, a large write tries only one of so many whole. The others
+/// need a sample that shrinks. On video or encrypted data, LZ4 would take a third of the packing.
+const RAW_RUN_CHUNKS: usize = 8;
+const SAMPLE_BYTES: usize = 2048;
+
 struct Reducer<'a, 'raw> {
     compressor: &'a mut Compressor,
     /// Compressed chunks, one after another up to `used`.
@@ -185,12 +191,24 @@ struct Reducer<'a, 'raw> {
     codec: Preference,
     is_hashed: bool,
     base: Option<Base<'raw>>,
+    /// So many of the last chunks have stayed raw.
+    raw_count: usize,
 }
 
 impl<'a> Reducer<'_, 'a> {
     /// Leaves the stored bytes behind `used`, unless the chunk stays raw.
     fn compress(&mut self, chunk: &[u8], sketch: &Sketch) -> Result<(Codec, usize), Error> {
         let (out, spare) = self.compressed[self.used..].split_at_mut(compress_bound(CHUNK_MAX_BYTES));
+        if !self.is_hashed
+            && self.codec == Preference::Lz4
+            && self.raw_count > RAW_RUN_CHUNKS
+            && !self.raw_count.is_multiple_of(RAW_RUN_CHUNKS)
+        {
+            let sample = &chunk[chunk.len().saturating_sub(SAMPLE_BYTES)..];
+            if self.compressor.compress(self.codec, sample, out)?.is_none() {
+                return Ok((Codec::None, chunk.len()));
+            }
+        }
         let alone = self.compressor.compress(self.codec, chunk, out)?.unwrap_or((Codec::None, chunk.len()));
         // One read gets a delta and its base with all between them, also in a wide segment.
         let near = self.base.filter(|base| self.used - base.at < SEGMENT_RAW_MAX_BYTES);
@@ -219,6 +237,7 @@ impl<'a> Reducer<'_, 'a> {
             }
             let sketch = if self.codec == Preference::Zstd { sketch(chunk) } else { NO_SKETCH };
             let (codec, stored_bytes) = self.compress(chunk, &sketch)?;
+            self.raw_count = if codec == Codec::None { self.raw_count + 1 } else { 0 };
             if codec != Codec::Delta {
                 // The record of the segment joins the raw chunks of a piece, and readers take the base from there.
                 self.base = (codec != Codec::None || chunk.len() == raw.len()).then_some(Base { raw: chunk, sketch, at: self.used });

@@ -187,3 +187,15 @@ fn broken_requests_are_refused() {
     assert!(refused(&[Piece { views: vec![&bytes], ..good() }], 1, 0, 4 << 20));
     assert!(refused(&vec![good(); PIECES_MAX + 1], 1, 0, 4 << 20));
 }
+
+#[test]
+fn a_stream_compresses_again_behind_noise() {
+    let chunk = CHUNK_AVERAGE_BYTES;
+    // No sample shows a repetition that lies so far apart.
+    let repeated = noise(chunk / 4, 3).repeat(4 * 9);
+    let bytes = [noise(20 * chunk, 1), text(3 * chunk, 0), noise(20 * chunk, 2), repeated].concat();
+    let options = PackOptions { is_hashed: false, ..options(1, 1, Preference::Lz4) };
+    let (packed, _) = pack(&[Piece { views: vec![&bytes], phase: 0, origin: &[] }], &options);
+    let compressed: Vec<usize> = (0..52).filter(|&at| packed.table.chunks[at].codec != 0).collect();
+    assert_eq!(compressed, [20, 21, 22, 47, 48, 49, 50, 51]);
+}
