@@ -34,7 +34,7 @@ import { GarbageCollector } from "./upkeep/reclaim/garbage-collector.ts";
 import { JournalWaste } from "./upkeep/reclaim/journal-waste.ts";
 import { Reclaimer } from "./upkeep/reclaim/reclaimer.ts";
 import type { ReclaimerParts } from "./upkeep/reclaim/reclaimer.ts";
-import { HollowSegments } from "./upkeep/reclaim/hollow-segments.ts";
+import { HoledSegments } from "./upkeep/reclaim/holed-segments.ts";
 import { ThinSegments } from "./upkeep/reclaim/thin-segments.ts";
 import { ReferenceWalk } from "./upkeep/reclaim/reference-walk.ts";
 import { SegmentProof } from "./upkeep/reclaim/segment-proof.ts";
@@ -140,7 +140,7 @@ export class SegmentWork implements WorkView {
   readonly reclaimer: Reclaimer;
   readonly proof: SegmentProof;
   readonly thin: ThinSegments;
-  readonly #hollow: HollowSegments;
+  readonly #holed: HoledSegments;
   readonly finder: Finder;
   readonly repairer: Repairer;
   readonly healer: Healer;
@@ -211,8 +211,8 @@ export class SegmentWork implements WorkView {
     const journal = (this.journal = new JournalWaste({ ...parts, queue }));
     this.collector = new GarbageCollector({ ...parts, ...rewriting, walk, journal, writtenBytes: () => figures.bytesWritten });
     this.thin = new ThinSegments({ ...rewriting, collector: this.collector, writtenBytes: () => figures.bytesWritten });
-    const hollow = (this.#hollow = new HollowSegments({ ...rewriting, collector: this.collector }));
-    this.defragmenter = new Defragmenter({ ...rewriting, hollow, worker: () => workers().defragmenter }, options.defragmenter);
+    const holed = (this.#holed = new HoledSegments({ ...rewriting, collector: this.collector }));
+    this.defragmenter = new Defragmenter({ ...rewriting, holed, worker: () => workers().defragmenter }, options.defragmenter);
     this.admission = new WriteAdmission({ ...parts, journal, collector: this.collector });
     // Beside a dark shard, a shard may lack the newest settings.
     const bySettings = { ...rewriting, isTroubled: () => isTroubled() || !shards.team.isWhole };
@@ -271,7 +271,7 @@ export class SegmentWork implements WorkView {
         await this.thin.step();
       } finally {
         await this.collector.step();
-        await this.#hollow.step();
+        await this.#holed.step();
       }
     }
   }
@@ -282,6 +282,6 @@ export class SegmentWork implements WorkView {
     this.mover.close();
     this.collector.close();
     this.thin.close();
-    this.#hollow.close();
+    this.#holed.close();
   }
 }

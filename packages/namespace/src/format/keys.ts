@@ -36,7 +36,7 @@
  *     g|255-list1|segment8 a segment on a list of waste   a|0, a|1|…     derived keys: first pass, sums
  *     p|drive4|container4|block4|segment8                 a fragment lies there
  *     e|0|segment8         dead segment                   e|1|eighths1|segment8  thin segment
- *     e|2|255-mib1|segment8                               segment that may be hollow
+ *     e|2|255-mib1|segment8                               segment that may be holed
  *     R|0|segment8         homes of a segment             R|1|drive4|container4|block4  left place
  *     R|2                  first pass for references      R|3            bytes of zombies
  *     R|4|run8             parcels with data of a run     v|1|kind1      result of a count
@@ -217,7 +217,7 @@ export function candidateKey(id: SegmentId): KvKey {
 
 export const deadRange: { begin: KvKey; end: KvKey } = { begin: "e\x00", end: "e\x01" };
 export const thinRange: { begin: KvKey; end: KvKey } = { begin: "e\x01", end: "e\x02" };
-export const hollowRange: { begin: KvKey; end: KvKey } = { begin: "e\x02", end: "e\x03" };
+export const holedRange: { begin: KvKey; end: KvKey } = { begin: "e\x02", end: "e\x03" };
 export const homesRange: { begin: KvKey; end: KvKey } = { begin: "R\x00", end: "R\x01" };
 export const leftPlaceRange: { begin: KvKey; end: KvKey } = { begin: "R\x01", end: "R\x02" };
 export const referencePassKey: KvKey = "R\x02";

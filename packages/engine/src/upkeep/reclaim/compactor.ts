@@ -1,6 +1,6 @@
 /**
  * Copies what is still needed of segments to new ones, so that the old ones can go: of thin and
- * hollow segments (thin-segments.ts, hollow-segments.ts), of those with too few fragments
+ * holed segments (thin-segments.ts, holed-segments.ts), of those with too few fragments
  * (narrow-segments.ts), and of those that the collector chooses (garbage-collector.ts).
  *
  * The state says who needs it (back-references.ts). Where it cannot, the segment's own table says

@@ -44,7 +44,7 @@ function manual(bed: EngineBed, changes: Partial<DefragmenterParts> = {}) {
     goals: bed.work.goals,
     compactor,
     worker,
-    hollow: { suggest: () => undefined },
+    holed: { suggest: () => undefined },
     isTroubled: () => false,
     clock,
     ...changes,
@@ -94,8 +94,8 @@ test("it waits for a quiet file and a healthy cluster, and a step moves 6 MiB", 
 
 test("it leaves the rest of a large segment to its next step, or to a later copy", async () => {
   await using bed = await EngineBed.start();
-  const suggest = vi.fn<DefragmenterParts["hollow"]["suggest"]>();
-  const { defragmenter, finish } = manual(bed, { hollow: { suggest } });
+  const suggest = vi.fn<DefragmenterParts["holed"]["suggest"]>();
+  const { defragmenter, finish } = manual(bed, { holed: { suggest } });
   const [ino, { writer }] = [await bed.create(), bed.work];
   vi.spyOn(writer, "write").mockImplementationOnce((pieces) => writer.write(pieces, { target: { k: 4, m: 2 } }));
   await bed.write(...Array.from({ length: 7 }, (_, at) => ({ ino, offsetBytes: at * mebi, lengthBytes: mebi })));

@@ -12,7 +12,7 @@ import type { ClientCommand, Piece as FilePiece, Segment } from "@cfs/namespace"
 import { isCold } from "@cfs/storage";
 import type { Worker } from "../../shards/workers/worker.ts";
 import type { Piece } from "../../io/write/segment-writer.ts";
-import type { HollowSegments } from "./hollow-segments.ts";
+import type { HoledSegments } from "./holed-segments.ts";
 import type { Reference } from "./moves.ts";
 import { OverwrittenFiles } from "./overwritten-files.ts";
 import type { NotedRange } from "./overwritten-files.ts";
@@ -23,7 +23,7 @@ import type { Stretch, StretchRules } from "./stretches.ts";
 
 export interface DefragmenterParts extends Rewriting {
   readonly worker: () => Pick<Worker, "start" | "isClosed">;
-  readonly hollow: Pick<HollowSegments, "suggest">;
+  readonly holed: Pick<HoledSegments, "suggest">;
 }
 
 export interface DefragmenterOptions extends StretchRules {
@@ -105,14 +105,14 @@ export class Defragmenter {
   }
 
   async #defragment(ino: InodeNumber): Promise<void> {
-    const { compactor, hollow } = this.#parts;
+    const { compactor, holed } = this.#parts;
     const moved = await compactor.inTurn(() => this.#moveSome(ino));
     // A segment that has lost exactly one of its two regions does not count as thin.
     const left = [...bytesBySegment(moved)].flatMap(([id, bytes]) => (bytes >= heldBytesMax ? (this.#movable(id) ?? []) : []));
     const isWorthIt = ({ liveBytes, segmentBytes }: Segment): boolean => liveBytes > 0 && 3 * liveBytes < 2 * segmentBytes;
     // The next steps may take the rest of a large one. Without an own code its copies are small,
     // so an early copy does not repeat itself.
-    for (const one of left) if (isLarge(one) && (isWorthIt(one) || !one.hasOwnCode)) hollow.suggest(one);
+    for (const one of left) if (isLarge(one) && (isWorthIt(one) || !one.hasOwnCode)) holed.suggest(one);
     const thin = left.filter((one) => !isLarge(one) && isWorthIt(one));
     if (thin.length > 0 && !this.#parts.worker().isClosed) await compactor.compact(thin);
   }

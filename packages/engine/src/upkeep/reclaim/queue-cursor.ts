@@ -17,7 +17,7 @@ export interface Queue {
 
 export const entriesPerPage = 256;
 
-/** Dead, thin or hollow segments. A shard without derived keys offers its candidates instead. */
+/** Dead, thin or holed segments. A shard without derived keys offers its candidates instead. */
 export function segmentQueue(shard: Shard, { begin, end }: { readonly begin: KvKey; readonly end: KvKey }): Queue {
   let [seenIndex, version] = [-1, 0];
   return {

@@ -1,5 +1,5 @@
 /** When a large segment is copied. sim/space/large-segments.test.ts counts the space. */
-import { mayBeHollow } from "@cfs/namespace";
+import { mayBeHoled } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { SettlingSegments } from "./settling-segments.ts";
@@ -25,8 +25,8 @@ test.each([
   ["a seventh of what the bucket has", segmentOf("00444444444444", { copy: {} }), false],
   ["two sevenths of it", segmentOf("00004444444444", { copy: {} }), true],
   ["an evicted segment", segmentOf("00004444444444", { copy: {}, places: [] }), false],
-])("hollow or not: %s", (_name, segment, isHollow) => {
-  expect(mayBeHollow(segment) && hasThinPart(segment)).toBe(isHollow);
+])("holed or not: %s", (_name, segment, isHoled) => {
+  expect(mayBeHoled(segment) && hasThinPart(segment)).toBe(isHoled);
 });
 
 test("a segment that never stops changing waits only so long", () => {

@@ -6,7 +6,7 @@
  * takes these segments by their grades, within the reserve.
  */
 import type { SegmentId } from "@cfs/core";
-import { hollowRange, mayBeHollow, segmentOfKey } from "@cfs/namespace";
+import { holedRange, mayBeHoled, segmentOfKey } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Compactor } from "./compactor.ts";
@@ -17,7 +17,7 @@ import type { Rewriting } from "./rewriting.ts";
 import { SettlingSegments } from "./settling-segments.ts";
 import { hasThinPart } from "./waste-rules.ts";
 
-export interface HollowSegmentsParts extends Pick<Rewriting, "shards" | "store" | "goals" | "isTroubled" | "clock"> {
+export interface HoledSegmentsParts extends Pick<Rewriting, "shards" | "store" | "goals" | "isTroubled" | "clock"> {
   readonly compactor: Pick<Compactor, "compactForGain" | "segmentsPerTurn" | "hasSpaceFor">;
   readonly collector: Pick<GarbageCollector, "takesThin" | "isAwaited">;
 }
@@ -35,20 +35,20 @@ const [lapEveryMs, retryMs] = [5_000, 60_000];
 /** Segments with scattered garbage stay in the queue, and can be millions. */
 const recordsPerStep = 64;
 
-export class HollowSegments {
-  readonly #parts: HollowSegmentsParts;
+export class HoledSegments {
+  readonly #parts: HoledSegmentsParts;
   readonly #places = new WeakMap<Shard, Place>();
   /** The shards take turns in both. */
   readonly #next = { search: 0, copy: 0 };
   #isClosed = false;
 
-  constructor(parts: HollowSegmentsParts) {
+  constructor(parts: HoledSegmentsParts) {
     this.#parts = parts;
   }
 
   #placeOf(shard: Shard): Place {
     if (!this.#places.has(shard)) {
-      const cursor = new QueueCursor(segmentQueue(shard, hollowRange));
+      const cursor = new QueueCursor(segmentQueue(shard, holedRange));
       this.#places.set(shard, { cursor, settling: new SettlingSegments(times), ids: [], nextLapMs: this.#nowMs + lapEveryMs });
     }
     return this.#places.get(shard) as Place;
@@ -58,7 +58,7 @@ export class HollowSegments {
     return this.#parts.clock.monotonicMs();
   }
 
-  /** It counts as hollow wherever its garbage lies. This is only a hint, and is kept in memory. */
+  /** It counts as holed wherever its garbage lies. This is only a hint, and is kept in memory. */
   suggest(segment: Segment): void {
     this.#placeOf(this.#parts.shards.ofSegment(segment.id)).settling.add(segment, this.#nowMs);
   }
@@ -90,7 +90,7 @@ export class HollowSegments {
     let count = 0;
     for (; count < countMax && place.ids.length > 0 && !place.settling.isFull; count++) {
       const segment = shard.state.segment(place.ids.shift() as SegmentId);
-      if (segment === null || !mayBeHollow(segment) || !hasThinPart(segment)) continue;
+      if (segment === null || !mayBeHoled(segment) || !hasThinPart(segment)) continue;
       place.settling.add(segment, this.#nowMs);
       // Its copy may fail, or may not pay with the drives of that moment.
       place.cursor.comeBackAt(this.#nowMs + retryMs);
@@ -108,7 +108,7 @@ export class HollowSegments {
     const { compactor, goals, store } = this.#parts;
     const ids = this.#placeOf(shard)
       .settling.take(shard.state, this.#nowMs, compactor.segmentsPerTurn)
-      .filter((one) => mayBeHollow(one) && goals.canCopy(one) && !needsAwayNode(store, one) && store.planner.tolerance(one).drives >= 0)
+      .filter((one) => mayBeHoled(one) && goals.canCopy(one) && !needsAwayNode(store, one) && store.planner.tolerance(one).drives >= 0)
       .map(({ id }) => id);
     if (ids.length > 0) await compactor.compactForGain(ids, false);
     return ids.length > 0;
