@@ -1,7 +1,7 @@
 /** How long a new client asks for its first session. */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { graceText } from "@cfs/session/client";
+import { electedText, graceText } from "@cfs/session/client";
 
 export interface AdmissionParts {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -29,8 +29,9 @@ export async function untilAdmitted<Session>({ clock, logger, pause }: Admission
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
       if (code !== "AGAIN" && code !== "UNREACHABLE") throw reason;
+      const isStarting = message.includes(electedText) || message.includes(graceText);
       // A connection that breaks later does not shorten the wait that a server has asked for.
-      if (code === "AGAIN") waitMs = Math.max(waitMs, message.includes(graceText) ? graceWaitMs : leaseWaitMs);
+      if (code === "AGAIN") waitMs = Math.max(waitMs, isStarting ? graceWaitMs : leaseWaitMs);
       if (clock.monotonicMs() >= beganMs + waitMs) throw reason;
       if (isFirst) logger.info("waiting for a server that takes this mount", { reason: message });
       await pause();

@@ -5,7 +5,7 @@ export type { ReplayParts } from "./replay.ts";
 export { SessionQueries } from "./session-queries.ts";
 export type { SnapshotEntry } from "../format/view-format.ts";
 export type { Answer, ViewQueries } from "./session-queries.ts";
-export { ServerAddresses } from "./server-addresses.ts";
+export { electedText, ServerAddresses } from "./server-addresses.ts";
 export { SessionClient } from "./session-client.ts";
 export type { SessionClientOptions, SessionClientParts } from "./session-parts.ts";
 export type { OutgoingSegment, SegmentSender, SentSegment } from "./packed-writes.ts";

@@ -7,15 +7,15 @@ import type { Clock } from "@cfs/core";
 import { addressOf, discardConnection, firstToConnect } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 
+/** A majority has elected a coordinator, so the cluster serves, or is about to. */
+export const electedText = "the mount waits for the coordinator";
+
 /**
  * A server answers so that does not serve; `serving` is the one that does, empty where nobody is
  * known.
  */
 export function servedElsewhere(serving: string): CfsError {
-  return new CfsError(
-    "AGAIN",
-    serving === "" ? "no server serves this file system at the moment" : `the mount waits for the coordinator ${serving}`,
-  );
+  return new CfsError("AGAIN", serving === "" ? "no server serves this file system at the moment" : `${electedText} ${serving}`);
 }
 
 /** A server that has not answered for so long does not hold up the attempt at the next one. */
