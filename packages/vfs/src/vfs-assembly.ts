@@ -115,7 +115,8 @@ export abstract class VfsAssembly {
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
     const writtenPages = new WrittenPages({ clock, pool, invalidate: tell }, options);
-    const staked = (this.staked = new StakedContent({ stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages }));
+    const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
+    const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
     const content = new FileContent(
       { ...parts, reader, state, commands, attempts, runs, staked, writtenPages, space, leases, locks, seals, quotas, lazyAtimes },
       options,

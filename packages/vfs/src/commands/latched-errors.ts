@@ -61,6 +61,11 @@ export class LatchedErrors {
     this.newest = error;
   }
 
+  /** It does not count as reported. */
+  lastOf(ino: InodeNumber): CfsError | null {
+    return this.#byInode.get(ino)?.last ?? null;
+  }
+
   /** Where a new handle starts to look. */
   sample(ino: InodeNumber): number {
     const latched = this.#byInode.get(ino);

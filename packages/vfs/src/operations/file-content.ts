@@ -207,12 +207,13 @@ export class FileContent {
     const space = newQuestion();
     let bytes = data;
     let isWritten = false;
+    let isStaked = false;
     const appends = (options.appends ?? (file.flags & openAppend) !== 0) && !options.fromPageCache;
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length } as const;
     const written = this.#commands.change(() =>
       this.#leases.runForPages(pages, () => {
         this.#locks.refuseIfLost(file);
-        const isStaked = !appends && this.#staked.write(file, offsetBytes, bytes, options, space);
+        isStaked = !appends && this.#staked.write(file, offsetBytes, bytes, options, space);
         const count = isStaked
           ? bytes.length
           : this.#writeAt(file, appends ? this.inodeOf(file.ino).sizeBytes : offsetBytes, bytes, options, space);
@@ -223,7 +224,8 @@ export class FileContent {
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
     if (!isWritten)
       bytes = options.fillsPages === true ? this.#writtenPages.noteWaiting(pages, data, written as Promise<number>) : new Uint8Array(data);
-    return written;
+    const mayBeStaked = isStaked || !isWritten;
+    return mayBeStaked && this.#staked.isSpaceShort ? this.#staked.whenAccepted(file.ino, written, () => isStaked) : written;
   }
 
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {

@@ -3,12 +3,13 @@
  *
  * Invariant: the kernel has no page from such a call. So a range need not be aligned.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { CfsError, InodeNumber } from "@cfs/core";
 import { fileSizeMax, touchShared } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
+import type { Durability } from "../commands/durability.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
 import type { FileHandle } from "../operations/handles.ts";
@@ -28,7 +29,12 @@ export interface StakedContentParts {
   readonly space: SpaceGate;
   readonly quotas: QuotaGate;
   readonly writtenPages: WrittenPages;
+  readonly durability: Pick<Durability, "spaceLeftBytes" | "whenDurable">;
+  readonly lastErrorOf: (ino: InodeNumber) => CfsError | null;
 }
+
+/** Other mounts can use up so much while a write waits for its group. */
+const shortBytes = 256 << 20;
 
 const plain = { type: "write", source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false, isShared: true } as const;
 
@@ -61,6 +67,25 @@ export class StakedContent {
     else this.#beforeRun = { ctimeSec: inode.ctimeSec, ctimeNsec: inode.ctimeNsec };
     touchShared(inode, command);
     return true;
+  }
+
+  get isSpaceShort(): boolean {
+    return this.#parts.durability.spaceLeftBytes < shortBytes;
+  }
+
+  /**
+   * All writers count on the same last free bytes, and only the server can say who gets them. So
+   * the write fails itself, and not a later fsync. `isStaked` is known when `written` has settled.
+   */
+  async whenAccepted(ino: InodeNumber, written: Awaitable<number>, isStaked: () => boolean): Promise<number> {
+    const { durability, lastErrorOf } = this.#parts;
+    const earlier = lastErrorOf(ino);
+    const count = await written;
+    if (!isStaked()) return count;
+    await durability.whenDurable((change) => change.ino === ino);
+    const error = lastErrorOf(ino);
+    if (error !== null && error !== earlier) throw error;
+    return count;
   }
 
   /** One rank may sync a header that describes the records of all. `own` waits for its commands. */

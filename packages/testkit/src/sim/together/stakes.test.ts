@@ -292,3 +292,21 @@ test("so is a kernel that keeps the pages of a write", async () => {
   vfs.onInvalidate = (what, done) => (what.kind === "pages" ? done?.() : tell?.(what, done));
   await expect(meetAll(bed, "none")).rejects.toThrow("wrong bytes");
 });
+
+test("when others take the last free space, a write fails itself and is not lost later", async () => {
+  let availableBytes = 100 << 20;
+  const bed = await WaitBed.open({
+    mountCount: 2,
+    driveBytes: 2 ** 40,
+    bug: {
+      engine: ({ capacity }) => void Object.defineProperty(capacity, "availableBytes", { configurable: true, get: () => availableBytes }),
+    },
+  });
+  const scene = await Scene.open(bed, true);
+  await bed.run(async () => {
+    await scene.stripes(47_008, 4);
+    availableBytes = 0;
+    await expect(scene.file(0).write(scene.sizeBytes, Buffer.alloc(47_008))).rejects.toThrow(/NO_SPACE|ENOSPC|28/);
+    await scene.checkAll(1);
+  });
+});

@@ -26,6 +26,8 @@ export interface WaitBedOptions {
   readonly keepsSessions?: boolean;
   /** As in `MountPlan`. Default: false. */
   readonly hasSendWindow?: boolean;
+  /** As in `MountPlan`. Default: drives never fill. */
+  readonly driveBytes?: number;
   /** A planted bug. */
   readonly bug?: Partial<MountRules>;
 }
@@ -63,13 +65,21 @@ export class WaitBed {
   readonly #chains: CauseChains;
   #writtenBytes = 0;
 
-  private constructor({ serverCount = 3, shardCount = 4 * serverCount, keepsSessions = true, hasSendWindow = false, bug }: WaitBedOptions) {
+  private constructor({
+    serverCount = 3,
+    shardCount = 4 * serverCount,
+    keepsSessions = true,
+    hasSendWindow = false,
+    driveBytes,
+    bug,
+  }: WaitBedOptions) {
     assert(serverCount >= 3, "commits need messages");
     const sim = new Simulation({ seed: 1 });
     const plan: MountPlan = {
       ...drawMountPlan(sim.random),
       ...{ serverCount, placement: { shardCount, isScattered: false }, keepsSessions, defragments: false, hasUsualSizes: true },
       ...{ logFileBytes: 8 << 20, logChunkBytes: 2 << 20, compactBytes: 16 << 20, runsMax: 256, hasSendWindow },
+      ...(driveBytes !== undefined && { driveBytes }),
     };
     this.cluster = new SimCluster({ sim, plan, rules: { ...standardMountRules, ...bug }, filterIo: (io) => this.#countWrites(io) });
     this.cluster.wires.delayUs = () => oneWayUs;
