@@ -65,7 +65,8 @@ async function serve(config: WorkerConfig): Promise<void> {
     process.send?.(failureMessage(reason), () => process.exit(1));
     return;
   }
-  await worker.ended;
+  // The worker has logged a lost change. That is no crash.
+  await worker.ended.catch((reason: unknown) => (reason instanceof CfsError ? process.exit(1) : crash(reason)));
   process.exit(0);
 }
 

@@ -114,7 +114,9 @@ export async function startWorker(
       await using _traces = traces;
       await Promise.all([calls?.close(), connected.close()]);
     } catch (reason) {
-      control.close(CfsError.from(reason).text);
+      const { text } = CfsError.from(reason);
+      logger.error("not all changes of this mount were stored; earlier lines say which", { reason: text });
+      control.close(text);
       throw reason;
     }
     control.close("");
