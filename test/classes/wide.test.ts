@@ -48,7 +48,8 @@ test.skipIf(isSkipped)(
       await untilAllHave(bed, "8+2");
       await mkdir(join(bed.mnt, "safe"));
       await bed.must("policy", "set", "/safe", "redundancy=8+3", "redundancy.after=1h");
-      await bed.write("safe/new", randomBytes(8 << 20));
+      // A stream would get its wide code at once.
+      await bed.write("safe/new", randomBytes(2 << 20));
       expect(await codesOf(bed, "safe/new")).toBe("4+3");
       await bed.fsck();
 

@@ -68,6 +68,8 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     expect([scrubbed.repair.repaired, ...scrubbed.drives.map(({ checksumErrors }) => checksumErrors)]).toEqual([2, 0, 0, 1, 0, 1, 0]);
     expect(await operator.must("admin status")).toMatch(/^ *scrub +every 14d; the oldest check is .* old$/m);
 
+    // A stream has too few fragments for a suspicion.
+    for (let count = 0; count < 20; count++) await operator.write(`more${count}`, 2);
     await flipDrive(twoMore, (name) => name.endsWith(".cfs") && name.startsWith("segments"), 200, seededRandom(1));
     await operator.must("admin scrub");
     await operator.until(/n2d2\) of server 2 is suspect: 16 or more of its fragments were damaged/);
