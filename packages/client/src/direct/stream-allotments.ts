@@ -51,8 +51,9 @@ export class StreamAllotments {
   }
 
   /**
-   * Null: the server has to pack the pieces. They were collected for a larger segment than it allows
-   * now. Or it is a single server, which stores a small segment sooner than it could allot one.
+   * Null: the server has to pack the pieces. They were collected for a larger segment than it
+   * allows now. Or it is a single server, which stores a small segment sooner than it could allot
+   * one.
    */
   async take(pieces: readonly SegmentPiece[], signal: AbortSignal): Promise<Allotment | null> {
     const { remote, clock } = this.#parts;
