@@ -35,7 +35,7 @@ test.skipIf(reason !== null)("a stream outlives damage, a replaced drive, and th
 
     await flipDrive(run.drive(5).path, (name) => name.startsWith("segments/"), 12, run.random);
     const scrub = await cluster.cfs(["admin", "scrub", "--server", cluster.address, "--json"], 180_000);
-    expect(JSON.parse(scrub.stdout).fragmentsRepaired).toBeGreaterThan(0);
+    expect((JSON.parse(scrub.stdout) as { fragmentsRepaired: number }).fragmentsRepaired).toBeGreaterThan(0);
     await run.drive(4).moveAway();
     await mkdir(fresh);
     await cluster.cfsMust(["admin", "drive", "replace", "--server", cluster.address, run.drive(4).path, fresh], 180_000);

@@ -288,7 +288,7 @@ test("a store comes back with its writes, and damage never gives writes that wai
       const message = { type: "request", id: 1, request: { kind: "store", ino: file, token: "a", joined } } as const;
       const bytes = encodeClientMessage(message);
       expect(decodeClientMessage(bytes)).toEqual(message);
-      let damaged;
+      let damaged: typeof joined | undefined;
       try {
         damaged = (decodeClientMessage(Uint8Array.from(bytes).with(at, byte)) as Partial<typeof message>).request?.joined;
       } catch (reason) {

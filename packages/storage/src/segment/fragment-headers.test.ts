@@ -6,7 +6,12 @@ import { FragmentHeaders } from "./fragment-headers.ts";
 test("the headers of long fragments stay within 12 MiB, and the newest ones stay", async () => {
   const shape = { generation: 1, k: 4, m: 2, fragmentBytes: 896 * 4096 };
   const segments = Array.from({ length: 1500 }, (_, id) => ({ ...shape, id, places: [0, 1, 2, 3].map((drive) => ({ drive })) }));
-  const decodeHeader = (page: Buffer) => ({ ...shape, clusterId: "c", checksums: new Uint8Array(4 * 896), ...JSON.parse(String(page)) });
+  const decodeHeader = (page: Buffer) => ({
+    ...shape,
+    clusterId: "c",
+    checksums: new Uint8Array(4 * 896),
+    ...(JSON.parse(String(page)) as object),
+  });
   const source = {
     isHere: () => true,
     fetch: async ({ id }: { id: number }, index: number) => Buffer.from(JSON.stringify({ segment: id, index })),

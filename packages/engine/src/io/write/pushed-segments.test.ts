@@ -146,7 +146,8 @@ test.each([
   const { bed } = cluster;
   const [ino, client] = [await bed.create(), await bed.connect()];
   // Two of them do not fit one group. The second one leaves a part of the first.
-  const [first, second] = [1_500_000, 1_200_000].map((bytes) => ({ ino, offsetBytes: 0, lengthBytes: bytes, views: [randomBytes(bytes)] }));
+  const pieceWith = (bytes: number) => ({ ino, offsetBytes: 0, lengthBytes: bytes, views: [randomBytes(bytes)] });
+  const [first, second] = [pieceWith(1_500_000), pieceWith(1_200_000)];
   const tokens = [
     await pushOnly(cluster, client, first, (all) => isWhole || all.pop(), first.lengthBytes),
     await pushOnly(cluster, client, second, undefined, second.lengthBytes),
@@ -171,7 +172,7 @@ test.each([
 test("a drive of the serving node that fails to store a pushed fragment counts as failed", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
   const { bed } = cluster;
-  const [ino, client, failed] = [await bed.create(), await bed.connect(), vi.fn()];
+  const [ino, client, failed] = [await bed.create(), await bed.connect(), vi.fn<() => void>()];
   bed.engine.segments.onDriveFailed = failed;
   for (const code of ["NO_SPACE", "IO"] as const) {
     vi.spyOn(LocalDrive.prototype, "store").mockRejectedValueOnce(new CfsError(code, "the sync failed"));
