@@ -98,7 +98,8 @@ function describeWithMount(): void {
     expect(cfs(["fsck"], server.address)).toMatchObject({ code: 0, out: expect.stringContaining("clean") as string });
     flipBits(`${drives[1] ?? ""}/segments`);
     const found = cfs(["admin", "scrub"], server.address);
-    expect(found).toMatchObject({ code: 0, err: "" });
+    // A scrub that takes a while shows its progress.
+    expect([found.code, found.err.replaceAll(/^scrub +\[.*\n/gm, "")]).toEqual([0, ""]);
     expect(found.out).toMatch(/on drive [0-9a-f]{8} \(.*d2\): .*; repaired; holds parts of \/docs\/2026\/big file\.bin/);
     expect(cfs(["admin", "scrub"], server.address).out).toContain("all are correct");
     expect(

@@ -22,7 +22,10 @@ test.skipIf(whySkipped("codes and space") !== null)("all views agree on wide dat
     await operator.write("wide", 8);
     await operator.write("scratch", 2);
     await operator.settled();
-    expect(await operator.must("info /wide/large")).toMatch(/codes +4\+2.*\n *at rest +8\+2\n *to move +8.00 MiB when they have rested/);
+    // Only the start of a stream is narrow.
+    expect(await operator.must("info /wide/large")).toMatch(
+      /codes +4\+2 on \w+: (\S+ \w+) stored[^]*at rest +8\+2\n *to move +\1 when they have rested/,
+    );
     await operator.must("policy set /scratch redundancy=copies:2");
     await operator.must("policy set / redundancy=auto redundancy.after=1s");
     await expect.poll(async () => (await storage()).codes.map(({ code }) => code), patiently).toEqual(["8+2", "copies:2"]);
@@ -31,7 +34,8 @@ test.skipIf(whySkipped("codes and space") !== null)("all views agree on wide dat
     expect(await operator.must("admin space")).toMatch(/8\+2 +\w+ +8.03 MiB +10.\d MiB +1.2\d +2 drives[^]*may fail now: 1 drive/);
     expect(await operator.must("admin status")).toMatch(/ok[^]*new data is stored 4\+2, and at rest 8\+2/);
     expect(await operator.must("info /scratch/large")).toMatch(/copies:2.*: 2.00 MiB stored, 4.0[1-9] MiB raw/);
-    expect(await operator.metrics(operator.node(1))).toMatch(/^cfs_code_stored_bytes\{code="8\+2",class="\w*"\} 8418608$/m);
+    const metric = /^cfs_code_stored_bytes\{code="8\+2",class="\w*"\} (\d+)$/m.exec(await operator.metrics(operator.node(1)));
+    expect(Number(metric?.[1])).toBe((await storage()).codes[0]?.storedBytes);
 
     const { url } = JSON.parse(await operator.must("admin dashboard --json")) as { url: string };
     const { page, troubles } = await openTab(await openBrowser(), url);

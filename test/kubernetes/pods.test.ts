@@ -168,6 +168,8 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     machines.setName("cfs-0.cfs.test", "::1");
     start(0, { listen: `0.0.0.0:${port}`, probes: `0.0.0.0:${probesPort}` }, { CFS_POD_IP: "::1" });
     await expect.poll(async () => (await fetch(`http://[::1]:${probesPort}/ready`)).status, patiently).toBe(200);
+    // The pods of the driver wait for the ConfigMap too.
+    await expect.poll(published, patiently).toBeDefined();
     const env = { CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority };
     const { stdout } = await machines.cfs({ name: "six", env }, ["admin", "status", "--json", `--server=cfs-0.cfs.test:${port}`]);
     expect(JSON.parse(stdout)).toMatchObject({ clusterId: published()?.clusterId });
