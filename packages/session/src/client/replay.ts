@@ -68,7 +68,8 @@ async function bring(
   options: SessionClientOptions,
 ): Promise<void> {
   const { clock, logger, ids } = parts;
-  const remote = await SessionClient.open({ ...parts, newClientId: () => by.clientId }, { ...options, mountpoint: by.mountpoint }, changes);
+  const replay = { ...options, mountpoint: by.mountpoint, isReplay: true };
+  const remote = await SessionClient.open({ ...parts, newClientId: () => by.clientId }, replay, changes);
   try {
     const inherited = { durableSeq: remote.durableSeq, lastSeq: changes.at(-1)?.seq ?? 0 };
     const vfs = new CachedVfs({ remote, clock, logger, ids, inherited });

@@ -185,12 +185,12 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   #connect(): Promise<void> {
-    const { host, mountpoint, isAlone, isRepeatable } = this.#options;
+    const { host, mountpoint, isAlone, isRepeatable, isReplay } = this.#options;
     this.#connections = new Connections(
       this.#parts,
       () => {
         const session = { clientId: this.#clientId, durableSeq: this.#stream.durableSeq, isReturning: this.#isReturning };
-        return { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable };
+        return { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable, isReplay };
       },
       {
         used: this.#usedShards,

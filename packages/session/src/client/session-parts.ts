@@ -41,6 +41,8 @@ export interface SessionClientOptions {
   readonly mountpoint: string;
   /** See `KeptBy`. */
   readonly isRepeatable?: boolean | undefined;
+  /** See replay.ts. */
+  readonly isReplay?: boolean | undefined;
   /** Pause between two attempts to reach the server, milliseconds. */
   readonly retryMs: number;
   /** The kernel has a write-back cache: no other mount may use the file system. */

@@ -86,6 +86,8 @@ export type ClientMessage =
       readonly knowsRoutes?: boolean | undefined;
       /** It knows the leases and messages for mounts that work together. Since 0.4.0. */
       readonly sharesWork?: boolean | undefined;
+      /** The process of this session is dead. Another one brings its changes, and then ends it. */
+      readonly isReplay?: boolean | undefined;
       /** It adds a connection to those that it has, and believes that it is not suspended. */
       readonly isJoining?: boolean | undefined;
       /** Of the map that has led the client here; 0 when it looks for the coordinator. */
@@ -167,6 +169,7 @@ const helloFlags = {
   knowsRoutes: 16,
   isJoining: 32,
   sharesWork: 64,
+  isReplay: 128,
 } as const;
 type KindOfClient = Pick<ClientMessage & { readonly type: "hello" }, keyof typeof helloFlags>;
 

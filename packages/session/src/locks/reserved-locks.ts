@@ -29,6 +29,8 @@ const retryMs = 250;
 export class Reservations {
   /** Shards that the node has taken since its last copy, with the range requests that wait. */
   readonly #unsure = new Map<number, (() => void)[]>();
+  /** On the coordinator: sessions of dead processes, which are back only to end (replay.ts). */
+  readonly replayed: Set<ClientId> = new Set();
   copy: readonly Reservation[] = [];
   /** Those that keep others out now. */
   binding: () => readonly Reservation[] = () => this.copy;
@@ -37,6 +39,12 @@ export class Reservations {
 
   get needsNews(): boolean {
     return this.#unsure.size + this.copy.length > 0;
+  }
+
+  /** The claim of a replay names no locks, so all nodes must know before it is welcomed. */
+  async noteReplay(session: ClientId): Promise<void> {
+    this.replayed.add(session);
+    if (this.binding().some((reservation) => reservation.session === session)) await this.spread?.();
   }
 
   takeShard(shard: number): void {
@@ -75,7 +83,8 @@ export function honorReservations({ sharing, clock }: ReservedLocksParts, firstS
   const { reservations } = sharing;
   reservations.binding = () => {
     const state = firstShard();
-    if (state !== null) reservations.copy = bindingIn(state).filter(({ untilSec }) => clock.wallTime().sec < untilSec);
+    if (state !== null)
+      reservations.copy = bindingIn(state, reservations.replayed).filter(({ untilSec }) => clock.wallTime().sec < untilSec);
     return reservations.copy;
   };
   sharing.locks.isWithheld = (session, file) => {
@@ -91,10 +100,10 @@ export function honorReservations({ sharing, clock }: ReservedLocksParts, firstS
   };
 }
 
-function bindingIn(state: FirstShard): Reservation[] {
+function bindingIn(state: FirstShard, replayed: ReadonlySet<ClientId>): Reservation[] {
   const isAway = (session: ClientId): boolean => {
     const record = state.session(session);
-    return record === null || (record.suspension ?? null) !== null;
+    return record === null || (record.suspension ?? null) !== null || replayed.has(session);
   };
   return reservationsIn(state).filter(({ session, isChangingHands }) => isChangingHands || isAway(session));
 }

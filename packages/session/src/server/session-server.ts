@@ -35,6 +35,8 @@ const farewellMs = 5_000;
 const rejectionsMax = 4_096;
 /** Reasons that the log has already. */
 const reportedMax = 100;
+/** After a goodbye, the coordinator has the other servers close their connections. */
+const goneText = "its mount has gone";
 
 export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked" | "earlierMounts">, AnswerPorts, SessionEnds {
   /** Puts the connection under the rate limits. */
@@ -213,7 +215,7 @@ export class SessionServer {
   }
 
   #reportDropped({ peer }: SessionLink, reason: string): void {
-    if (this.#reported.has(reason)) return;
+    if (this.#reported.has(reason) || reason.endsWith(goneText)) return;
     if (this.#reported.size >= reportedMax) this.#reported.clear();
     this.#reported.add(reason);
     this.#parts.logger.warn("closing a client connection", { peer, reason });
@@ -298,6 +300,8 @@ export class SessionServer {
     if (others.isCoordinator) this.#mustFit(link, hello);
     else if (!isJoining && !(await others.hasSession(clientId, false)))
       throw new CfsError("AGAIN", "the coordinator does not know this client");
+    if (hello.isReplay === true && others.isCoordinator && logAt(this.#parts.shards, 0).state.session(clientId) !== null)
+      await sharing.reservations.noteReplay(clientId);
     const before = this.#table.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
     // last command is known.
@@ -335,7 +339,7 @@ export class SessionServer {
       this.departures.giveUp(active.clientId, "a change of this client waits for a shard that lacks a majority");
     const { isConnecting, hasTimedOut } = link;
     if (!isGoodbye) active.lastLink = { isConnecting, hasTimedOut, endedMs: this.#parts.clock.monotonicMs() };
-    else if (this.#parts.others.isCoordinator) this.departures.end(active.clientId, "its mount has gone");
+    else if (this.#parts.others.isCoordinator) this.departures.end(active.clientId, goneText);
   }
 
   /** Ends a session at once: its locks and leases are free. Only on the coordinator. */

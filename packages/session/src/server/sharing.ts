@@ -371,6 +371,7 @@ export class Sharing {
     this.locks.drop(client);
     this.delegations.drop(client);
     this.suspendedLocks.drop(client);
+    this.reservations.replayed.delete(client);
     this.#claimedLocks.delete(client);
     this.onStandby.delete(client);
     this.orphanAskers.delete(client);

@@ -71,9 +71,17 @@ describe.each(seeds)("seed %i", { timeout: 120_000 }, (seed) => {
     expect(await bed.finish("the other one goes on", first)).toBe("granted");
   });
 
-  test("the locks of a dead gateway wait for its successor on any node", async () => {
+  test.each(["evicted", "replayed"])("the locks of a dead gateway that is %s wait for its successor on any node", async (fate) => {
     const bed = await Bed.open(seed);
-    const [mount, gateway, successor] = bed.mounts;
+    const [mount, { node }, successor] = bed.mounts;
+    const start = async (): Promise<Mounted> => {
+      node.start();
+      await bed.until("it is mounted", () => node.mounted !== null);
+      return node.mounted as Mounted;
+    };
+    node.keepsChanges = true;
+    node.crash();
+    const gateway = await start();
     const made = await bed.directoryIn(0);
     const folder = (await bed.on(mount, "the folder is found", (shell) => shell.stat(made))).ino;
     await bed.on(mount, "it gets its name", (shell) => shell.rename(made, gatewayFolders.nfsGateways));
@@ -92,8 +100,13 @@ describe.each(seeds)("seed %i", { timeout: 120_000 }, (seed) => {
     process.resume();
     const waiting = mount.session.lock(lockOn(ino), true);
     const isGranted = hasEnded(waiting);
-    gateway.node.crash();
-    await bed.finish("its session ends", bed.engine.sessions.evict(gateway.session.clientId, "it is gone"));
+    await bed.pass(1);
+    // With a change on its way, a replay makes a claim, which names no locks.
+    gateway.onSubmit = () => node.process.after(0, () => node.crash());
+    node.process.after(0, () => void gateway.vfs.setXattr(ino, "user.last", new Uint8Array(1), 0, false, superuser));
+    await bed.until("the gateway dies", () => node.mounted === null);
+    if (fate === "replayed") await start();
+    else await bed.finish("its session ends", bed.engine.sessions.evict(gateway.session.clientId, "it is gone"));
     for (const moved of [ino, 0]) {
       await bed.restartNodeOf(moved);
       await bed.settled();
