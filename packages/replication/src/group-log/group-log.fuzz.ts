@@ -8,6 +8,7 @@ import { ByteWriter, CfsError } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { decodeEnvelope, encodeEnvelope } from "../envelope-format.ts";
 import {
+  compressRecords,
   decodeGroupRecords,
   writeEntry,
   writeHardState,
@@ -109,6 +110,10 @@ export function fuzzGroupLog(count: number, seed: number): { readonly decoded: n
     } catch (reason) {
       if (!(reason instanceof CfsError) || reason.code !== "CORRUPT") throw new Error(`input ${at} of seed ${seed}`, { cause: reason });
       counts.refused++;
+    }
+    if (at % 64 === 0) {
+      const compressed = compressRecords(input);
+      refusedOrNot(at, seed, () => weigh(compressed.with(below(random, compressed.length), below(random, 256))));
     }
     refusedOrNot(at, seed, () => decodePeerBatch(batchOf(random)));
   }

@@ -92,7 +92,7 @@ export class FileGroupLog implements GroupLog {
       { ...rest, appliedIndex: null, isFlushedByOwner: true, totalBytesMax: Number.MAX_SAFE_INTEGER },
     );
     try {
-      log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20);
+      log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20, parts.clock);
       await replayGroups(log.#journal, log.groups, log.#payloads);
       log.backlogs = new Backlogs({ ...parts, folders: () => log.#journal.folders }, options, log.groups);
       log.#reclaimer = log.#makeReclaimer();
@@ -444,6 +444,7 @@ export class FileGroupLog implements GroupLog {
   }
 
   permitOneCopy(isPermitted: boolean): Promise<void> {
+    this.#sink.compressor.isPermitted = isPermitted;
     return this.#journal.permitOneCopy(isPermitted);
   }
 

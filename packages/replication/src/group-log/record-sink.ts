@@ -9,13 +9,14 @@
  * does no harm.
  */
 import { assert, ByteWriter } from "@cfs/core";
-import type { CfsError } from "@cfs/core";
+import type { CfsError, Clock } from "@cfs/core";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupUpdate, Payload } from "../group-log.ts";
 import { recordOverheadBytes, writeEntry, writeHardState, writePayloadHead, writeRemoved, writeSnapshot } from "../group-record-format.ts";
 
 import { headBytesMax, recordHeaderBytes } from "@cfs/storage";
 import type { Journal } from "@cfs/storage";
+import { HeadCompressor } from "./head-compressor.ts";
 
 /** Where the records of one append went. */
 export interface Written {
@@ -55,10 +56,12 @@ export class RecordSink {
   /** The longest data or payload that fits a record. */
   readonly dataBytesMax: number;
   readonly writer: ByteWriter = new ByteWriter(1 << 16);
+  readonly compressor: HeadCompressor;
   /** Records that found no memory; what comes later queues behind them. */
   #held: HeldRecord[] = [];
 
-  constructor(journal: Journal, chunkBytes: number) {
+  constructor(journal: Journal, chunkBytes: number, clock: Pick<Clock, "monotonicMs">) {
+    this.compressor = new HeadCompressor(clock);
     this.#journal = journal;
     this.#headMax = Math.min(headBytesMax, chunkBytes - recordHeaderBytes);
     this.dataBytesMax = this.#headMax - sharedHeadBytes - 2 * recordOverheadBytes;
@@ -81,7 +84,7 @@ export class RecordSink {
   }
 
   #append(head: Uint8Array, payload: readonly Uint8Array[], written: Written, of: readonly number[]): void {
-    const { fileId, recordOffsetBytes } = this.#journal.append(head, payload);
+    const { fileId, recordOffsetBytes } = this.#journal.append(payload.length === 0 ? this.compressor.shorten(head) : head, payload);
     if (written.fileId === 0) written.fileId = fileId;
     const [bytes] = payload;
     if (bytes === undefined) return;
