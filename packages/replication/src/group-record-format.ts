@@ -11,18 +11,13 @@
  *   7 removed    nothing more: the group is not here any more
  *   8 placed     | fileId varint | count varint | index, term, offsetBytes, sizeBytes: varints … |    payloads in a file that is not read at a start
  * Configuration: | flags u8 (1 autoLeave) | voters | votersOutgoing | learners | learnersNext |, each: | count varint | ids varint … |
- *
- * From rules 11 on, a whole head can be compressed: | 9 u8 | length of its records u32 | zstd |
  */
-import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { assert, ByteReader, CfsError } from "@cfs/core";
 import type { ByteWriter } from "@cfs/core";
 import type { Configuration, Entry, EntryKind, HardState, SnapshotMeta } from "./group-types.ts";
 
+/** 9 begins a compressed head (group-log/compressed-head.ts). */
 const kinds = { entry: 1, moved: 2, hardState: 3, compacted: 4, installed: 5, payload: 6, removed: 7, placed: 8 } as const;
-const compressedMark = 9;
-/** No head is longer. */
-const expandedBytesMax = 1 << 20;
 
 /** Replicas of one role in a configuration at most: bounds what a damaged count can ask for. */
 export const configurationNodesMax = 1024;
@@ -106,29 +101,9 @@ function readConfiguration(reader: ByteReader): Configuration {
   return { voters, votersOutgoing, learners, learnersNext, autoLeave: flags === 1 };
 }
 
-export function compressRecords(head: Uint8Array): Uint8Array {
-  const prefix = Buffer.alloc(5, compressedMark);
-  prefix.writeUInt32LE(head.length, 1);
-  const params = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 };
-  return Buffer.concat([prefix, zstdCompressSync(head, { params })]);
-}
-
-function expandRecords(head: Uint8Array): Uint8Array {
-  const reader = new ByteReader(head.subarray(1), "compressed head of the group log");
-  const lengthBytes = reader.u32();
-  let records: Uint8Array;
-  try {
-    records = zstdDecompressSync(reader.raw(reader.remaining), { maxOutputLength: expandedBytesMax });
-  } catch (cause) {
-    throw new CfsError("CORRUPT", "a compressed head of the group log cannot be expanded", { cause });
-  }
-  if (records.length === lengthBytes) return records;
-  throw new CfsError("CORRUPT", `a compressed head of the group log has ${records.length} of its ${lengthBytes} bytes`);
-}
-
 /** Visits every record of a head. Data of entries is copied: entries outlive the buffer that the log is read through. */
 export function decodeGroupRecords(head: Uint8Array, visit: (record: GroupRecord) => void): void {
-  const reader = new ByteReader(head[0] === compressedMark ? expandRecords(head) : head, "record of the group log");
+  const reader = new ByteReader(head, "record of the group log");
   while (reader.remaining > 0) visit(readRecord(reader));
 }
 

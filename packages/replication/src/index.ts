@@ -14,7 +14,7 @@ export type { Committed, Proposal, ShardParts } from "./shard.ts";
 export { encodeEnvelope, hasPayload } from "./envelope-format.ts";
 export { noUpdate } from "./group-log.ts";
 export type { GroupId, GroupLog, GroupUpdate, Payload } from "./group-log.ts";
-export { decodeGroupRecords } from "./group-record-format.ts";
+export { decodeHead } from "./group-log/compressed-head.ts";
 export { GroupRemains } from "./group-remains.ts";
 export { standardRules } from "./driver-rules.ts";
 export type { DriverRules } from "./driver-rules.ts";

@@ -7,17 +7,9 @@
 import { ByteWriter, CfsError } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { decodeEnvelope, encodeEnvelope } from "../envelope-format.ts";
-import {
-  compressRecords,
-  decodeGroupRecords,
-  writeEntry,
-  writeHardState,
-  writePayloadHead,
-  writePlaced,
-  writeRemoved,
-  writeSnapshot,
-} from "../group-record-format.ts";
+import { writeEntry, writeHardState, writePayloadHead, writePlaced, writeRemoved, writeSnapshot } from "../group-record-format.ts";
 import { decodePeerBatch, encodePeerBatch } from "../peer-batch-format.ts";
+import { compressRecords, decodeHead } from "./compressed-head.ts";
 
 import { seededRandom } from "@cfs/storage";
 
@@ -65,7 +57,7 @@ function inputOf(random: Random): Uint8Array {
 /** Bytes that the decoded records hold. */
 function weigh(input: Uint8Array): number {
   let sizeBytes = 0;
-  decodeGroupRecords(input, (record) => {
+  decodeHead(input, (record) => {
     if (record.type === "entry" || record.type === "moved") {
       sizeBytes += record.entry.data.length;
       if (record.entry.data.length > 0) decodeEnvelope(record.entry.data);

@@ -1,7 +1,7 @@
 import { ManualClock } from "@cfs/core/testing";
 import { MemoryIo, seededRandom } from "@cfs/storage";
 import { expect, test } from "vitest";
-import { compressRecords, decodeGroupRecords } from "../group-record-format.ts";
+import { compressRecords, decodeHead } from "./compressed-head.ts";
 import { appended, created, drives, openLog, viewOf } from "../testing/log-bed.ts";
 import { HeadCompressor } from "./head-compressor.ts";
 
@@ -38,5 +38,5 @@ test("a compressed head that is cut, changed, nested or too long gives no wrong 
   const cut = Array.from(whole.subarray(1), (_, at) => whole.subarray(0, at + 1));
   const changed = whole.with(-5, whole.at(-5) ^ 1);
   for (const head of [...cut, changed, compressRecords(whole), compressRecords(removals(1 << 20))])
-    expect(() => decodeGroupRecords(head, () => undefined)).toThrow(expect.objectContaining({ code: "CORRUPT" }));
+    expect(() => decodeHead(head, () => undefined)).toThrow(expect.objectContaining({ code: "CORRUPT" }));
 });

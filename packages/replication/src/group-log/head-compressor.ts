@@ -1,11 +1,11 @@
 /**
- * Compresses long heads of the log, where that saves a block (docs/adr/0118-one-copy-under-load.md).
+ * Compresses long heads of the log, where that saves a block (decision 0118).
  *
  * Entries of one stream of writes differ in a few bytes, and so do the swaps of the packer. The
  * event loop does the work, so it has a budget: about a hundredth of a slow core.
  */
 import type { Clock } from "@cfs/core";
-import { compressRecords } from "../group-record-format.ts";
+import { compressRecords } from "./compressed-head.ts";
 
 const savedBytesMin = 4096;
 const [periodMs, periodBytes] = [1_000, 1 << 20];

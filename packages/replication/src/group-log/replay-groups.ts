@@ -3,7 +3,7 @@ import { CfsError } from "@cfs/core";
 import type { Journal } from "@cfs/storage";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupId } from "../group-log.ts";
-import { decodeGroupRecords } from "../group-record-format.ts";
+import { decodeHead } from "./compressed-head.ts";
 import { GroupReplay } from "../group-replay.ts";
 import type { PayloadFiles } from "./payload-files.ts";
 
@@ -11,7 +11,7 @@ export async function replayGroups(journal: Journal, groups: Map<GroupId, GroupE
   const replay = new GroupReplay();
   const { beginIndex } = journal;
   await journal.replay(beginIndex, ({ fileId, recordOffsetBytes, head, payload }) => {
-    decodeGroupRecords(head, (record) => replay.take(record, fileId, recordOffsetBytes, payload.length));
+    decodeHead(head, (record) => replay.take(record, fileId, recordOffsetBytes, payload.length));
   });
   const beginFileId = journal.files().find(({ lastIndex }) => lastIndex >= beginIndex)?.fileId ?? journal.space.currentFileId;
   for (const [group, entries] of replay.finish()) {

@@ -1,7 +1,7 @@
 /** The replicas that the drives of one node still have, with their journal applied in memory. */
 import { CfsError, silentLogger, systemClock } from "@cfs/core";
 import { OverlayKv, payloadKey, shardCountMax } from "@cfs/namespace";
-import { decodeGroupRecords, GroupRemains, NamespaceMachine } from "@cfs/replication";
+import { decodeHead, GroupRemains, NamespaceMachine } from "@cfs/replication";
 import type { LogPosition } from "@cfs/replication";
 import { JournalRemains, StateRemains } from "@cfs/storage/remains";
 import type { DriveRemains } from "@cfs/storage/remains";
@@ -45,7 +45,7 @@ export class NodeRemains {
     const journal = await JournalRemains.open(drives);
     await using stack = new AsyncDisposableStack();
     const node = stack.use(new NodeRemains(journal, await StateRemains.open(drives, scratch, onNote)));
-    await journal.replay((head, place) => decodeGroupRecords(head, (record) => node.#logOf(record.group - 1).take(record, place)));
+    await journal.replay((head, place) => decodeHead(head, (record) => node.#logOf(record.group - 1).take(record, place)));
     const names = drives.map(({ path }) => path).join(", ");
     if (node.#state.isEmpty) onNote(`there is no copy of the state on ${names}`);
     if (journal.isEmpty || journal.hasLoss) onNote(`the journal on ${names} is ${journal.isEmpty ? "missing" : "damaged"}`);
