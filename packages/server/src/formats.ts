@@ -1,6 +1,7 @@
 /** The versions that decide whether a server takes drives, a bucket, other servers and mounts. */
 import { gossipFormat } from "@cfs/cluster";
 import { rulesVersionMax, segmentFormat, tieredSegmentFormat } from "@cfs/namespace";
+import { noticesFormat } from "@cfs/notices";
 import { configurationFormatVersion, messageFormatVersion, peerBatchVersion } from "@cfs/replication";
 import { fabricVersion } from "@cfs/rpc";
 import { keptChangesFormat, sessionVersion } from "@cfs/session";
@@ -29,5 +30,6 @@ export async function serverFormats(): Promise<Record<string, number>> {
     fabric: fabricVersion,
     gossip: gossipFormat,
     history: historyVersion,
+    notices: noticesFormat,
   };
 }

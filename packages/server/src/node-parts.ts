@@ -7,6 +7,7 @@ import type { WorkerGuard } from "@cfs/engine";
 import type { TransportChoice } from "@cfs/rpc";
 import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
 import type { LoopWatch } from "./insight/loop-watch.ts";
+import type { NoticeOptions } from "./notices/open-notices.ts";
 import type { ServerMemory } from "./server-memory.ts";
 import type { ServiceOptions } from "./service.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
@@ -35,7 +36,7 @@ export interface NodeParts extends Omit<ServerMemory, "spareFiles"> {
   readonly trust: () => NodeTrust | null;
 }
 
-export interface NodeOptions extends ServiceOptions {
+export interface NodeOptions extends Omit<ServiceOptions, "home">, NoticeOptions {
   /** Start although most drives of the newest log file are missing. */
   readonly degraded: boolean;
   /** Take part although other nodes have seen the journal further on. Default: false. */

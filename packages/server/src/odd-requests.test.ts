@@ -54,6 +54,10 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     const change = fc.constantFrom("maintenance", "drain", "remove-node", "remove-drive", "create-tenant");
     return fc.record({ name: text, path, change, servers: few(count) });
   }
+  if (method === adminService.noticeAdd) {
+    const key = fc.record({ url: text.map((end) => `http://${own}/${end}`), user: text, password: text });
+    return fc.record({ name: fc.constantFrom("", "a"), kind: fc.constantFrom("", "ntfy", "mail"), key });
+  }
   const defaults = Object.entries(method.request.decode(new Uint8Array()));
   const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));
   if (method !== adminService.tierSet) return fc.record(fields);

@@ -49,6 +49,7 @@ export async function serveHttp(
   const server = http === null ? null : await listen(http);
   const address = server?.address ?? null;
   if (trust !== null && address !== null) trust.logins.settings.origin = originOf(address, advertise, true);
+  if (address !== null) node.notices.dashboard = originOf(address, advertise, trust !== null) ?? "";
   const routes = serveUnary({ clock }, dashboardService, linkHandlers(parts, { http: address, advertise }));
   return { address, routes, close: async () => server?.close() };
 }

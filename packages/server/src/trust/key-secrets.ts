@@ -24,7 +24,7 @@ export interface KeySecretsParts {
 
 type KeyCalls = Pick<Handlers<AdminService>, "keyCreate" | "keyRevoke" | "keyFetch">;
 
-class SealingKeys {
+export class SealingKeys {
   readonly #place: SecretPlace;
   /** By secret: each one takes a tenth of a second. */
   #derived: ReadonlyMap<string, Buffer> = new Map();

@@ -21,8 +21,8 @@ export const unconvertedName = "unconverted";
 const draftName = `${unconvertedName}.new`;
 const folders = ["journal", "segments", "state"];
 /** The files that go through `sealText`. */
-const textPattern = /^(?:audit\.log|history\.log|secrets\.json|stopped-[a-z-]+\.txt)$/;
-const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.log|secrets\.json)\.tmp)$/;
+const textPattern = /^(?:audit\.log|history\.log|notices\.json|secrets\.json|stopped-[a-z-]+\.txt)$/;
+const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.log|notices\.json|secrets\.json)\.tmp)$/;
 /** Spare journal files, and what RocksDB writes past its Env. */
 const needlessPattern = /^journal\/(?!\d+\.log$)|^state\/kv-standby\/|\/(?:LOCK|LOG[^/]*)$/;
 const containerPattern = /^segments\/c(\d{8,15})\.cfs$/;

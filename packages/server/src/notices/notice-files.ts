@@ -1,0 +1,99 @@
+/**
+ * Keeps the book of notices in `notices.json` on each drive of this node.
+ *
+ * The secret of the authority seals the routes. A server without it must send too, so it makes a
+ * key of its own. Invariant: neither is on the drives.
+ */
+import { readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
+import { writePrivate } from "@cfs/drives";
+import { Copies, liveTargets, Sealer } from "@cfs/notices";
+import type { Book, Notifier } from "@cfs/notices";
+import type { TextCipher } from "@cfs/storage";
+import type { SecretPlace } from "../trust/authority-secret.ts";
+import { SealingKeys } from "../trust/key-secrets.ts";
+
+export interface NoticeFilesParts {
+  /** Those that are in service now. */
+  readonly drives: () => readonly { readonly path: string; readonly driveId: string }[];
+  readonly keys: TextCipher;
+  readonly secretPlace: SecretPlace;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const fileName = "notices.json";
+/** Beyond any file that a server writes. */
+const fileBytesMax = 16 << 20;
+
+export class NoticeFiles {
+  readonly #parts: NoticeFilesParts;
+  readonly #notifier: Notifier;
+  readonly #sealer: Sealer;
+  readonly #authorityKeys: () => Promise<Buffer[]>;
+  /** By the id of the drive. */
+  readonly #copies: Copies<string>;
+  #newestKey: Buffer | undefined;
+
+  constructor(parts: NoticeFilesParts, notifier: Notifier) {
+    const { secretPlace, clock, random, logger } = parts;
+    const sealingKeys = new SealingKeys(secretPlace);
+    this.#parts = parts;
+    this.#notifier = notifier;
+    this.#authorityKeys = () => sealingKeys.read().catch(() => []);
+    this.#sealer = new Sealer(random, join(secretPlace.home, ".cfs", secretPlace.clusterId, "notices.key"), this.#authorityKeys);
+    this.#copies = new Copies({
+      clock,
+      book: () => notifier.book,
+      write: (driveId, book) => this.#write(driveId, book),
+      onFailure: (drive, { text }) => logger.warn("a copy of the notices was not written", { drive, reason: text }),
+    });
+  }
+
+  get isKept(): boolean {
+    return this.#copies.isKept;
+  }
+
+  async mustHaveKey(): Promise<void> {
+    await this.#sealer.key();
+  }
+
+  /** Each copy counts as soon as it is read, so a drive that hangs holds up no other. */
+  async read(onRead: () => void): Promise<void> {
+    const { drives, keys, logger } = this.#parts;
+    const read = async (file: string): Promise<void> => {
+      try {
+        if ((await stat(file)).size > fileBytesMax) throw new CfsError("CORRUPT", "it is too large");
+        this.#notifier.merge(await this.#sealer.open(keys.openText(file, await readFile(file, "utf8"))));
+        onRead();
+      } catch (reason) {
+        if ((reason as NodeJS.ErrnoException).code !== "ENOENT")
+          logger.warn("a copy of the notices was not read", { file, reason: CfsError.from(reason).text });
+      }
+    };
+    await Promise.all(drives().map(({ path }) => read(join(path, fileName))));
+  }
+
+  async save(): Promise<void> {
+    const [newest = this.#newestKey] = await this.#authorityKeys();
+    // The operator removes the old secret soon after adding a new one.
+    if (newest !== this.#newestKey) this.#copies.forget();
+    this.#newestKey = newest;
+    const { book } = this.#notifier;
+    if (liveTargets(book).some(({ route }) => typeof route === "string")) this.#notifier.merge(await this.#sealer.unseal(book));
+    await this.#copies.update(this.#parts.drives().map(({ driveId }) => driveId));
+  }
+
+  async #write(driveId: string, book: Book): Promise<void> {
+    const { drives, keys } = this.#parts;
+    const path = drives().find((one) => one.driveId === driveId)?.path;
+    // The drive may have been unmounted, or another one mounted in its place.
+    if (path === undefined || !(await readFile(join(path, "identity.json"), "utf8")).includes(driveId))
+      throw new CfsError("NO_DEVICE", "the drive is gone");
+    const file = join(path, fileName);
+    await writePrivate(file, keys.sealText(file, await this.#sealer.seal(book)));
+  }
+}
