@@ -10,6 +10,8 @@ export type { Answer, Report } from "./control/messages.ts";
 export { listPoolMounts, mountPool, unmountPool } from "./control/mounts.ts";
 export type { JobResult } from "./jobs/job.ts";
 export type { JobRequest } from "./jobs/jobs.ts";
+export { poolNoticeCalls } from "./notices/pool-book.ts";
+export type { PoolNoticeCalls } from "./notices/pool-book.ts";
 export { fromSystem } from "./refusal.ts";
 export type { PoolStatus } from "./status.ts";
 export { labelFormat } from "./drives/label.ts";

@@ -147,35 +147,72 @@ async function interruption(store: Store): Promise<string> {
   return `the pool was not stopped cleanly. The next mount returns to the last commit, which has all synced data.${files}`;
 }
 
-/** `running` is null for a pool that no process has open. */
-export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
+export interface PoolProblem {
+  /** These two stay the same while the problem lasts: for a drive, until it is rebuilt. */
+  readonly code: string;
+  readonly subject: string;
+  readonly isCritical: boolean;
+  readonly text: string;
+}
+
+interface Judgement extends Pick<PoolStatus, "drives" | "tolerance"> {
+  readonly problems: readonly PoolProblem[];
+}
+
+const criticalCodes: readonly string[] = ["pool-unreadable", "pool-read-only"];
+
+/** It reads no drive. */
+export async function poolProblems(store: Store, running: Pick<Running, "commits" | "job"> | null): Promise<Judgement> {
   const { catalog, content } = store;
   const usages = await usagesOf(store);
   const drives = store.drives.all.map((drive) => driveStatus(store, drive, usages));
   const tolerance = store.drives.parity.length - drives.filter(({ state }) => state === "missing" || state === "rebuilding").length;
   const failure = running?.commits.failure ?? null;
-  const problems = drives.flatMap((drive) => problemOf(store, drive));
+  const problems: PoolProblem[] = [];
+  const add = (code: string, subject: string, text: string): void =>
+    void problems.push({ code, subject, text, isCritical: criticalCodes.includes(code) });
+  for (const drive of drives) for (const text of problemOf(store, drive)) add("pool-drive", drive.name, text);
   const absent =
     tolerance < 0 ? [...catalog.bodies.values()].filter((body) => body.ino !== 0 && body.usedBytes > 0 && !store.drives.have(body)) : [];
   if (absent.length > 0)
-    problems.push(`more drives are out than the parity covers. These files may be unreadable: ${listOf(store, absent)}`);
-  if (failure !== null) problems.push(`the pool accepts no changes: ${failure.text}. Check the drives, then unmount and mount it`);
+    add("pool-unreadable", "", `more drives are out than the parity covers. These files may be unreadable: ${listOf(store, absent)}`);
+  if (failure !== null)
+    add("pool-read-only", "", `the pool accepts no changes: ${failure.text}. Check the drives, then unmount and mount it`);
   else if (running?.commits.isReadOnly === true)
-    problems.push("the pool is read-only until drives return. To give up their files: cfs pool mount --force");
+    add("pool-read-only", "", "the pool is read-only until drives return. To give up their files: cfs pool mount --force");
   const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
   if (unimported.length > 0 && running?.job?.label !== "import")
-    problems.push(`the import of ${unimported.join(", ")} has not finished, so some files there have no parity. Run: cfs pool import`);
+    add(
+      "pool-import",
+      "",
+      `the import of ${unimported.join(", ")} has not finished, so some files there have no parity. Run: cfs pool import`,
+    );
   for (const { name, leftOut } of catalog.header.drives)
     if (leftOut !== undefined)
-      problems.push(`the import has left files of ${name} without parity, such as ${leftOut}. Correct that, and run: cfs pool import`);
+      add(
+        "pool-import",
+        name,
+        `the import has left files of ${name} without parity, such as ${leftOut}. Correct that, and run: cfs pool import`,
+      );
   if (catalog.damaged.size > 0)
-    problems.push(`damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
+    add("pool-damage", "", `damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
   if (catalog.stripes.uncoveredCount > 0)
-    problems.push(
+    add(
+      "pool-uncovered",
+      "",
       `${formatCount(catalog.stripes.uncoveredCount)} unreadable blocks have no parity. To name their files: cfs pool scrub --repair`,
     );
   for (const { path, problem } of content.files)
-    if (problem !== null && !store.drives.isOnMissingDrive(path)) problems.push(`the content file ${path} is not current: ${problem}`);
+    if (problem !== null && !store.drives.isOnMissingDrive(path))
+      add("pool-content", path, `the content file ${path} is not current: ${problem}`);
+  return { drives, tolerance, problems };
+}
+
+/** `running` is null for a pool that no process has open. */
+export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
+  const { catalog, content } = store;
+  const { drives, tolerance, problems: found } = await poolProblems(store, running);
+  const [problems, failure] = [found.map(({ text }) => text), running?.commits.failure ?? null];
   if (running === null && catalog.header.isInUse) problems.push(await interruption(store));
   const { bytes = 0, ms = 0 } = running?.commits.lag ?? {};
   const { scrubbedSec } = catalog.header;

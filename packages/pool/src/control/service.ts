@@ -2,8 +2,10 @@
 import { type Address, CfsError, Periodic } from "@cfs/core";
 import { type FuseMount, mountFuse } from "@cfs/fuse";
 import type { FrontEndMetrics } from "@cfs/metrics";
+import { addNoticeMetrics } from "@cfs/notices";
 import { PoolVfs } from "../files/pool-vfs.ts";
 import { Jobs } from "../jobs/jobs.ts";
+import { PoolNotices } from "../notices/pool-notices.ts";
 import { closePool, type Pool } from "../pool.ts";
 import { refusal } from "../refusal.ts";
 import { poolStatus } from "../status.ts";
@@ -16,6 +18,7 @@ export class Service {
   readonly sockets: ControlSockets;
   readonly #pool: Pool;
   readonly #jobs: Jobs;
+  readonly #notices: PoolNotices;
   readonly #upkeep: Periodic;
   #mounted: { readonly mount: FuseMount; readonly vfs: PoolVfs } | null = null;
   #metrics: FrontEndMetrics | null = null;
@@ -24,6 +27,7 @@ export class Service {
   constructor(pool: Pool) {
     this.#pool = pool;
     this.#jobs = new Jobs(pool);
+    this.#notices = new PoolNotices(pool, () => this.#jobs.progress);
     this.sockets = new ControlSockets(pool, (request, report, signal) => this.handle(request, report, signal));
     this.#upkeep = new Periodic(pool, { intervalMs: 1000, failure: "the control sockets cannot be renewed" }, () => this.sockets.update());
     this.#upkeep.start();
@@ -31,6 +35,7 @@ export class Service {
 
   async mount(mountpoint: string, allowOther: boolean, http?: Address): Promise<FuseMount> {
     if (http !== undefined) this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, mountpoint, http);
+    if (this.#metrics !== null) addNoticeMetrics(this.#metrics.set, () => this.#notices.notifier);
     const { config, clock, logger, commits } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
     const vfs = new PoolVfs(this.#pool);
@@ -42,6 +47,7 @@ export class Service {
     config.mountpoint = mount.mountpoint;
     this.#mounted = { mount, vfs };
     this.#jobs.watch();
+    this.#notices.start();
     return mount;
   }
 
@@ -78,6 +84,7 @@ export class Service {
     if (this.#mounted !== null) this.#mounted.vfs.passthrough.deviceFd = null;
     this.#mounted = null;
     this.#metrics?.close();
+    await this.#notices.close();
     await this.#upkeep.close();
     await this.sockets.close();
     await this.#jobs.close();
@@ -90,7 +97,8 @@ export class Service {
     if (commits.lag.bytes === 0) await commits.exclusive(() => drives.checkLabels());
     const mountpoint = this.#mounted?.mount.mountpoint ?? null;
     const hasPassthrough = (this.#mounted?.vfs.passthrough.deviceFd ?? null) !== null;
-    return { type: "status", status: await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress }) };
+    const status = await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress });
+    return { type: "status", status: { ...status, notes: [...this.#notices.failures.map(({ text }) => text), ...status.notes] } };
   }
 
   async #unmount(): Promise<Answer> {

@@ -1,0 +1,104 @@
+/** Sends the notices of a mounted pool. It judges from memory, and wakes no drive. */
+import { Periodic, waitAtMost } from "@cfs/core";
+import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send } from "@cfs/notices";
+import type { Pool } from "../pool.ts";
+import { type PoolProblem, poolProblems, type Running } from "../status.ts";
+import { PoolBook, sourceOf } from "./pool-book.ts";
+
+/** A judgement goes through all files, so it is kept while nothing hints at a change. */
+const agesMsMax = { well: 300_000, troubled: 20_000 };
+const keepWaitMs = 2_000;
+const bare = { consequences: [], advice: "", command: "", page: "" };
+
+function findingsOf(problems: readonly PoolProblem[]): Finding[] {
+  const all = problems.map(({ isCritical, ...one }): Finding => ({
+    ...bare,
+    ...one,
+    level: isCritical ? "critical" : "warning",
+    manual: "docs/operating/pool.md#when-something-fails",
+  }));
+  const [worst, ...rest] = all.filter(({ level }) => level === "critical");
+  if (worst === undefined) return all;
+  return [
+    { ...worst, consequences: rest.map(({ text }) => text), covers: rest.map(keyOf) },
+    ...all.filter(({ level }) => level === "warning"),
+  ];
+}
+
+export class PoolNotices {
+  readonly notifier: Notifier;
+  readonly #pool: Pool;
+  readonly #job: () => Running["job"];
+  readonly #files: PoolBook;
+  readonly #copy: Copies<"notices-sent">;
+  readonly #looks: Periodic;
+  #judged: { readonly hints: string; readonly untilMs: number; readonly findings: readonly Finding[] } | null = null;
+
+  constructor(pool: Pool, job: () => Running["job"], send?: Send) {
+    const { clock, logger, config } = pool;
+    this.#pool = pool;
+    this.#job = job;
+    this.#files = new PoolBook(config);
+    this.notifier = new Notifier({ clock, logger, source: () => sourceOf(config), keep: () => this.#keep(), ...(send && { send }) });
+    this.#copy = new Copies({
+      clock,
+      book: () => this.notifier.book,
+      write: (ending, book) => this.#files.write(ending, book),
+      onFailure: (_, { text }) => logger.warn("the record of notices cannot be written", { reason: text }),
+    });
+    this.#looks = new Periodic(pool, { intervalMs: lookMs, failure: "looking for notices failed" }, () => this.look());
+  }
+
+  start(): void {
+    this.#looks.start(0);
+  }
+
+  /** The targets that fail. */
+  get failures(): Finding[] {
+    return this.notifier
+      .list()
+      .filter(({ error }) => error !== "")
+      .map(({ name: subject, error }) => {
+        const text = `notices do not reach ${subject}: ${error}. When that is corrected: cfs pool notify test ${subject}`;
+        return {
+          ...bare,
+          code: failingCode,
+          subject,
+          level: "warning",
+          text,
+          manual: "docs/operating/notices.md#when-a-target-fails",
+          isPassing: true,
+        };
+      });
+  }
+
+  #keep(): Promise<void> {
+    return waitAtMost(this.#pool.clock, keepWaitMs, this.#copy.update(["notices-sent"]));
+  }
+
+  async #judge(): Promise<readonly Finding[]> {
+    const { drives, catalog, commits, clock } = this.#pool;
+    const states = drives.all.map(({ isOnline, record }) => [isOnline, record.isDamaged]);
+    const hints = [states, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
+    if (this.#judged?.hints !== hints || clock.monotonicMs() >= this.#judged.untilMs) {
+      const findings = findingsOf((await poolProblems(this.#pool, { commits, job: this.#job() })).problems);
+      this.#judged = { hints, findings, untilMs: clock.monotonicMs() + agesMsMax[findings.length === 0 ? "well" : "troubled"] };
+    }
+    return this.#judged.findings;
+  }
+
+  async look(): Promise<void> {
+    const { notifier } = this;
+    await this.#files.readInto(notifier);
+    if (notifier.book.targets.rows.length > 0) await this.#keep();
+    if (liveTargets(notifier.book).length === 0) return;
+    const own = await this.#judge();
+    const isServing = own.every(({ level }) => level !== "critical");
+    notifier.look({ findings: [...own, ...this.failures], endOf: () => "", isWell: own.length === 0, isServing });
+  }
+
+  async close(): Promise<void> {
+    await this.#looks.close();
+    await this.notifier.close();
+  }
+}
