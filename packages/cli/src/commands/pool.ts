@@ -9,6 +9,7 @@ import type { Ui } from "../output/output.ts";
 import type { PoolActions, PoolFlags } from "../pool/pool-actions.ts";
 import type { Ended } from "../program.ts";
 import { type CommandText, newCommand } from "./command.ts";
+import { type AskNotices, notifyCommand } from "./notify.ts";
 
 type Action = (actions: PoolActions, first: string, second: string) => Promise<void>;
 type Define = (name: string, description: string, examples: CommandText["examples"], action: Action) => Command;
@@ -120,6 +121,15 @@ function defineCare(define: Define): void {
   ).argument("<drive>", "its name, as status shows it");
 }
 
+function poolNotifyCommand(ui: Ui, ended: Ended): Command {
+  const ask: AskNotices<PoolFlags> = async (flags, call) =>
+    (await import("../pool/pool-actions.ts")).withPool(flags, ui, ended, (actions) => call(actions.notices));
+  const notify = notifyCommand("pool", ask, ui, ended);
+  const meaning = "the configuration (default: /etc/cfs/pool.conf, or that of the only mounted pool)";
+  for (const command of notify.commands) command.option("-c, --config <file>", meaning, flag(parsePath));
+  return notify;
+}
+
 export function poolCommand(ui: Ui, ended: Ended): Command {
   const pool = newCommand({
     name: "pool",
@@ -142,5 +152,5 @@ export function poolCommand(ui: Ui, ended: Ended): Command {
   };
   defineUse(define);
   defineCare(define);
-  return pool;
+  return pool.addCommand(poolNotifyCommand(ui, ended));
 }

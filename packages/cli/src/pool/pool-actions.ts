@@ -14,6 +14,8 @@ import {
   type JobRequest,
   listPoolMounts,
   mountPool,
+  type PoolNoticeCalls,
+  poolNoticeCalls,
   type PoolStatus,
   readConfig,
   type Report,
@@ -68,6 +70,10 @@ export class PoolActions {
   get #config(): Config {
     const sources = [...new Set(listPoolMounts().map(({ source }) => source))];
     return readConfig(this.#flags.config ?? (sources.length === 1 && !existsSync(defaultPath) ? (sources[0] as string) : defaultPath));
+  }
+
+  get notices(): PoolNoticeCalls {
+    return poolNoticeCalls(this.#config, this.#ui.signal);
   }
 
   async create(): Promise<void> {
@@ -171,9 +177,9 @@ export class PoolActions {
   }
 }
 
-export async function withPool(flags: PoolFlags, ui: Ui, ended: Ended, action: (actions: PoolActions) => Promise<void>): Promise<void> {
+export async function withPool<T>(flags: PoolFlags, ui: Ui, ended: Ended, action: (actions: PoolActions) => Promise<T>): Promise<T> {
   try {
-    await action(new PoolActions(flags, ui, ended));
+    return await action(new PoolActions(flags, ui, ended));
   } catch (reason) {
     throw fromSystem(reason);
   }
