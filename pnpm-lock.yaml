@@ -50,6 +50,9 @@ importers:
       '@cfs/nfs':
         specifier: workspace:*
         version: link:packages/nfs
+      '@cfs/notices':
+        specifier: workspace:*
+        version: link:packages/notices
       '@cfs/object-store':
         specifier: workspace:*
         version: link:packages/object-store
@@ -559,6 +562,28 @@ importers:
         specifier: workspace:*
         version: link:../vfs
 
+  packages/notices:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      nodemailer:
+        specifier: 11.4.1
+        version: 11.4.1
+    devDependencies:
+      postal-mime:
+        specifier: 4.2.1
+        version: 4.2.1
+      smtp-server:
+        specifier: 3.21.7
+        version: 3.21.7
+
   packages/object-store:
     dependencies:
       '@aws-sdk/client-s3':
@@ -589,6 +614,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/notices':
+        specifier: workspace:*
+        version: link:../notices
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
@@ -706,6 +734,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/notices':
+        specifier: workspace:*
+        version: link:../notices
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication
@@ -2576,6 +2607,14 @@ packages:
     resolution: {integrity: sha512-vW9jHoEh5h9LhFq1ty5UHkTKj41A4KXFxNhGt9NjLgftg+90zM0JztED16gRa9p+b/8R36ACwBTomlsQVgXnFQ==}
     engines: {node: '>= 0.6'}
 
+  nodemailer@10.6.1:
+    resolution: {integrity: sha512-d7kfFfS/tR4Aca+SBvRaQ+MXKNv7d2JiRe5TxaRcFT/kYMh4GGPnW9aKksTIEvyEbA7d/7HYWE4YPDEHxzJj/g==}
+    engines: {node: '>=20.0.0'}
+
+  nodemailer@11.4.1:
+    resolution: {integrity: sha512-Vfj6SpGMgdMBoWm9YD3Z90aNNc8Aln5fUYFeaBebKzcAsgTJ1oBqqW/QqtQOHVbBlyMkl+6W/1ms2B7tz7K+zg==}
+    engines: {node: '>=20.0.0'}
+
   oauth4webapi@3.8.9:
     resolution: {integrity: sha512-gyn4jpaxyYFm1epl3mwqc1sFShLjT9eq/63JW+Nvk286Lz6FC72pVv/SyhJHxo+sQiHEcjIHs4TtFKX/+Md07A==}
 
@@ -2658,6 +2697,10 @@ packages:
     engines: {node: '>=20'}
     hasBin: true
 
+  postal-mime@4.2.1:
+    resolution: {integrity: sha512-uFQnu6TPJe5IGzj3ZIjzAYCk7qnVYM3KFvo0JpRFftJKtxJcUSMgTaWsIXDakTKfN71fUULhjNNVbNonim5f0Q==}
+    engines: {node: '>=20'}
+
   postcss@8.5.33:
     resolution: {integrity: sha512-RVHEU9/Pp1Fnjr/MpAJsZoADukCKhfIi15OunEYiGktIkYLkPVvC1sioWolGDS7XByMTx9m/IGbro0Js13zhnQ==}
     engines: {node: ^10 || ^12 || >=14}
@@ -2734,6 +2777,10 @@ packages:
 
   setprototypeof@1.2.0:
     resolution: {integrity: sha512-E5LDX7Wrp85Kil5bhZv46j8jOeboKq5JMmYM3gVGdGH8xFpPWXUMsNrlODCrkoxMEeNi/XZIwuRvY4XNwYMJpw==}
+
+  smtp-server@3.21.7:
+    resolution: {integrity: sha512-HZtF8LivEuPtcVuoCYHa60GTHohwPpwz90GHUwm88Xg2tI4ZJCHWTzuS08uufMkme4qvReqD7vEQSdyRGbRQ2Q==}
+    engines: {node: '>=20.0.0'}
 
   source-map-js@1.2.3:
     resolution: {integrity: sha512-xj+WrAkyv5Qp+t7r9N5HvCBu7g1qOe6CKRNpq22X1GGcPEQADFU54v5qsPVs3/vrUFQ7XivFrcAVKA2stI0kWA==}
@@ -4415,6 +4462,10 @@ snapshots:
 
   negotiator@0.6.5: {}
 
+  nodemailer@10.6.1: {}
+
+  nodemailer@11.4.1: {}
+
   oauth4webapi@3.8.9: {}
 
   obug@3.0.0: {}
@@ -4514,6 +4565,8 @@ snapshots:
   picomatch@4.0.7: {}
 
   playwright-core@1.66.1: {}
+
+  postal-mime@4.2.1: {}
 
   postcss@8.5.33:
     dependencies:
@@ -4620,6 +4673,11 @@ snapshots:
   safe-stable-stringify@2.5.0: {}
 
   setprototypeof@1.2.0: {}
+
+  smtp-server@3.21.7:
+    dependencies:
+      nodemailer: 10.6.1
+      punycode.js: 2.3.1
 
   source-map-js@1.2.3: {}
 

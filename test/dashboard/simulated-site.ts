@@ -76,6 +76,7 @@ function absentParts(engine: OpenEngine): object {
   return {
     upkeep: { ownReport: { now, answer: async () => now }, driveSet: { silentMs: null } },
     catalog: { attach: () => nothing, ready: async () => null, state: { state: "off" } },
+    notices: { reasons: [], calls: { noticeList: async () => ({ targets: [] }) } },
     sites: { attach: () => nothing, follow: async () => undefined, list: [], reasons: [], pid: 0 },
     io: { kind: "simulated", description: "", pool: { memory: new ArrayBuffer(0) } },
     drives: { clusterId: "c0".repeat(16), nodeId: "1".repeat(32), list: [] },

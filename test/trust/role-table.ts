@@ -18,13 +18,13 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
     snapshotCreate snapshotDiff scheduleSet
-    siteVerify sitePause siteResume siteConflictList tierFlush warmup drill
+    siteVerify sitePause siteResume siteConflictList tierFlush warmup drill noticeList noticeTest
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
   `),
   admin: words(`
     shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
-    feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish
+    feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish noticeAdd noticeRemove
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate
     tokenCreate tokenList tokenRevoke enrolmentList enrolmentRevoke audit
@@ -32,7 +32,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   `),
   none: words(`
     nodeJoin trustChange keyFetch keyAssume report openDrive rotateKey convertContainer rebuild sum verify history traffic mountTraffic
-    ownBusyTimes
+    ownBusyTimes notices
   `),
 };
 

@@ -9,6 +9,7 @@ import { FileSettingsPanel } from "./panels/file-settings.tsx";
 import { FileVersionsPanel } from "./panels/file-versions.tsx";
 import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
 import { IssuersPanel } from "./panels/issuers.tsx";
+import { NoticesPanel } from "./panels/notices.tsx";
 import { OwnTenantPanel } from "./panels/own-tenant.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
@@ -30,6 +31,7 @@ const callByPanel = new Map<FunctionComponent, CallName>([
   [FilesPanel, "browseDirectory"],
   [FileVersionsPanel, "browseVersions"],
   [IssuersPanel, "issuerList"],
+  [NoticesPanel, "noticeList"],
   [PathPanel, "indexUsage"],
   [PoliciesPanel, "policyList"],
   [RestoresPanel, "restoreList"],

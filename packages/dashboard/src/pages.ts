@@ -17,6 +17,7 @@ import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
 import { LoginsPanel } from "./panels/logins.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
+import { NoticedDrivePanel, NoticesPanel } from "./panels/notices.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
@@ -71,7 +72,7 @@ export const pages: readonly Page[] = [
     path: "servers",
     title: "Servers",
     icon: "servers",
-    panels: [NewMachinesPanel, MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel],
+    panels: [NoticedDrivePanel, NewMachinesPanel, MovesPanel, ServersPanel, ScrubPanel, WorkersPanel, EncryptionPanel],
   },
   { path: "hosts", title: "Hosts", icon: "hosts", panels: [HostsPanel] },
   {
@@ -108,5 +109,5 @@ export const pages: readonly Page[] = [
     panels: [NewMachinesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, LoginsPanel, IssuersPanel],
   },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
-  { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
+  { path: "events", title: "Events", icon: "events", panels: [NoticesPanel, EventsPanel] },
 ];

@@ -30,6 +30,8 @@ import { openNodeBase } from "./node-base.ts";
 import type { NodeBase, NodeHooks } from "./node-base.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openNodeService } from "./node-service.ts";
+import type { NodeNotices } from "./notices/node-notices.ts";
+import { openNotices } from "./notices/open-notices.ts";
 import type { Service, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
 import type { SiteHostParts } from "./sites/site-host.ts";
@@ -59,6 +61,7 @@ export class Node {
   readonly #sites: SiteHost;
   readonly #restores: RestoreHost;
   readonly metrics: NodeMetrics;
+  readonly notices: NodeNotices;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
   /** Admin calls that this node works on. */
@@ -87,6 +90,7 @@ export class Node {
     this.#links = links;
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
+    this.notices = this.#openNotices();
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
@@ -145,6 +149,7 @@ export class Node {
       relay: this.#relay,
       upkeep,
       catchUp: () => ({ ...this.#replicas.driver.sent, keptBytes: this.#log.log.backlogs.files.sizeBytes }),
+      notifier: () => this.notices.notifier,
       index: () => parts.catalog.state,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
@@ -200,6 +205,14 @@ export class Node {
     });
   }
 
+  #openNotices(): NodeNotices {
+    const parts = { ...this.#parts, ...this.#callsParts, replicas: this.#replicas };
+    return openNotices(
+      { ...parts, facts: () => this.#ownFacts, coordinator: () => this.#serving.current?.admin?.status ?? null },
+      this.#options,
+    );
+  }
+
   #openService(shards: Shards): Promise<NodeService<Service>> {
     const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connect(node, signal, "Drives");
     const parts = {
@@ -208,6 +221,7 @@ export class Node {
       own: this.#own,
       upkeep: this.#upkeep,
       insight: this.#insight,
+      notices: this.notices,
       sites: this.#sites,
       restores: this.#restores,
       ...this.#view,
@@ -299,7 +313,11 @@ export class Node {
   routes(admin: Handlers<AdminService>): readonly Route[] {
     return [
       ...serveUnary(this.#parts, adminService, admin),
-      ...serveUnary(this.#parts, maintenanceService, { ...this.#upkeep.handlers, ...this.#insight.maintenance }),
+      ...serveUnary(this.#parts, maintenanceService, {
+        ...this.#upkeep.handlers,
+        ...this.#insight.maintenance,
+        notices: (book) => this.notices.exchange(book),
+      }),
     ];
   }
 
@@ -368,6 +386,7 @@ export class Node {
     this.#neighbours.start();
     this.#serving.start();
     this.#insight.chronicle.start();
+    this.notices.start();
     this.#sites.start(listen, address);
   }
 
@@ -399,6 +418,7 @@ export class Node {
 
   /** Clients send what they have. Then another node takes over, where one can. */
   async farewell(): Promise<void> {
+    await this.notices.close();
     await this.#sites.close();
     await this.#restores.close();
     await this.#serving.current?.engine.sessions.farewell();
@@ -410,6 +430,7 @@ export class Node {
 
   async close(): Promise<void> {
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
+      ["the notices", () => this.notices.close()],
       ["the replicator", () => this.#sites.close()],
       ["the restores", () => this.#restores.close()],
       ["the service", () => this.#serving.close()],

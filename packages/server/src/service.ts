@@ -38,6 +38,7 @@ import type { RestoreHost, RestorePorts } from "./files/restore-host.ts";
 import { Metrics } from "./http/metrics.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
+import type { NodeNotices } from "./notices/node-notices.ts";
 import { Policies } from "./policies/policies.ts";
 import { PairBook } from "./sites/pair-book.ts";
 import { siteCalls } from "./sites/site-calls.ts";
@@ -48,6 +49,7 @@ import type { Upkeep } from "./upkeep.ts";
 export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "choice" | "loopWatch" | "tickets"> {
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
+  readonly notices: NodeNotices;
   readonly sites: SiteHost;
   readonly restores: RestoreHost;
   readonly log: NodeLog;
@@ -155,6 +157,7 @@ function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls
     ...siteCalls(parts),
     ...maintenanceCalls(parts),
     ...previewCall(parts),
+    ...parts.notices.calls,
     ...timeCalls(parts.time),
     ...upgradeCalls(parts.upgrade),
   };

@@ -8,6 +8,7 @@ import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
 import { fileCalls } from "./file-calls.ts";
 import { fleetCalls } from "./fleet-calls.ts";
+import { noticeCalls } from "./notice-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
@@ -75,6 +76,7 @@ export const adminCalls: AdminCalls = {
   ...feedCalls,
   ...fileCalls,
   ...fleetCalls,
+  ...noticeCalls,
   ...siteCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },

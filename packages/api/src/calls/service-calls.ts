@@ -44,6 +44,7 @@ const maintenanceCalls: Calls<MaintenanceService> = {
   sum: { role: "node" },
   verify: { role: "node" },
   history: { role: "node" },
+  notices: { role: "node" },
   traffic: { role: "node" },
   mountTraffic: { role: "node" },
   ownBusyTimes: { role: "node" },

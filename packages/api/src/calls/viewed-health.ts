@@ -30,6 +30,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["state-damaged", "the metadata has a contradiction"],
   ["worker-stopped", "a defect has stopped a background worker"],
   ["tier", "the S3 tier has trouble"],
+  ["notice-fails", "notices do not reach a target"],
   ["schedule", "a schedule of snapshots fails"],
   ["cache-too-large", "a cache is too large"],
   ["discard-waits", "a discarded directory waits"],

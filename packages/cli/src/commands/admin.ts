@@ -26,6 +26,7 @@ import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-
 import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
 import { adminLoginProviderCommand } from "./admin-login-provider.ts";
+import { adminNotifyCommand } from "./admin-notify.ts";
 import { adminPersonCommand } from "./admin-person.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminPreviewCommand } from "./admin-preview.ts";
@@ -101,6 +102,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminStatusCommand(ui, ended))
     .addCommand(adminDashboardCommand(ui))
     .addCommand(adminEventsCommand(ui))
+    .addCommand(adminNotifyCommand(ui, ended))
     .addCommand(adminSpaceCommand(ui))
     .addCommand(adminFiguresCommand(ui))
     .addCommand(adminNodeCommand(ui, ended))

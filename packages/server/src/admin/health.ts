@@ -52,6 +52,7 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
   readonly darkReasons?: readonly Reason[];
   readonly upgradeReasons?: readonly Reason[];
   readonly timeReasons?: readonly Reason[];
+  readonly noticeReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
@@ -316,6 +317,7 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...releaseReasons(facts),
     ...notesOf(facts),
     ...siteReasons,
+    ...(facts.noticeReasons ?? []),
     ...epochReasons,
     ...storageReasons,
   ];

@@ -43,6 +43,7 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly tier: Pick<TierHost, "lead">;
   readonly time: Pick<ClusterTime, "report">;
   readonly upgrade: Pick<Upgrade, "report">;
+  readonly notices: Pick<Sight, "reasons">;
   readonly sites: Pick<Sight, "reasons">;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
@@ -195,6 +196,7 @@ export class NodeStatus {
       epochReasons: epochReasons(this.epochs),
       timeReasons: timeReasons(this.#parts.time.report),
       upgradeReasons: upgradeReasons(this.#parts.upgrade.report),
+      noticeReasons: this.#parts.notices.reasons,
       siteReasons: this.#parts.sites.reasons,
       storageReasons: storageReasons(engine),
       numberReasons: numberReasons(numberShares(engine)),

@@ -4,6 +4,8 @@ import { ownVersion, stretchOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { DriveSet, OwnEncryption } from "@cfs/drives";
 import { MetricSet } from "@cfs/metrics";
+import { addNoticeMetrics } from "@cfs/notices";
+import type { Notifier } from "@cfs/notices";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import { validityOf } from "@cfs/trust";
@@ -29,6 +31,7 @@ export interface NodeMetricsParts extends MemoryParts {
     readonly encryption: Pick<OwnEncryption, "drives">;
   };
   readonly catchUp: () => { readonly backlogBytes: number; readonly copyBytes: number; readonly keptBytes: number };
+  readonly notifier: () => Notifier;
   readonly index: () => IndexState;
   /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
@@ -44,6 +47,7 @@ export class NodeMetrics {
     set.addProcess();
     this.#addState();
     this.#addMemory();
+    addNoticeMetrics(set, parts.notifier);
     set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));
     set.counter(
       "cfs_rebuilt_here_bytes_total",
