@@ -20,6 +20,8 @@ export class Site {
   readonly #janitor = new Janitor(this.base);
   /** The options that say where the volumes are. */
   store: string[] = [];
+  /** The program of an earlier release, which then runs the gateway. */
+  release: string | null = null;
   cluster: NodeCluster | null = null;
   s3: S3Server | null = null;
   gateway: ChildProcess | null = null;
@@ -52,7 +54,8 @@ export class Site {
 
   /** Starts `cfs ARGS`, and waits for its first output. */
   async spawn(args: readonly string[]): Promise<ChildProcess> {
-    const child = spawn(process.execPath, programArguments(args), { env: this.env, stdio: ["ignore", "pipe", "pipe"] });
+    const [file, words] = this.release === null ? [process.execPath, programArguments(args)] : [this.release, args];
+    const child = spawn(file, words, { env: this.env, stdio: ["ignore", "pipe", "pipe"] });
     child.stderr.on("data", (text) => (this.log += String(text)));
     await new Promise((resolve, reject) => {
       child.stdout.on("data", resolve);

@@ -71,10 +71,15 @@ export interface Backend {
   /** 0 for an image that does not exist. */
   allocatedBytes(id: string): Awaitable<number>;
 
-  /** Opening for writing fences the writer before. */
-  open(id: string, isWriter: boolean): Promise<Disk>;
-  /** When this resolves, no disk that was opened before can change the image. */
-  fence(id: string): Promise<void>;
+  /**
+   * Opening for writing fences the writers before, or only the one with `fencedToken`. `token` is
+   * the fencing token of the new writer, from `randomId`.
+   */
+  open(id: string, isWriter: boolean, token?: string, fencedToken?: string): Promise<Disk>;
+  /** Afterwards no disk that was opened before, or none with the token, can change the image. */
+  fence(id: string, token?: string): Promise<void>;
+  /** Of the writers that are not fenced. A token stays when its disk is closed. */
+  writerTokens(id: string): Awaitable<string[]>;
   close(): Promise<void>;
 }
 

@@ -7,6 +7,7 @@
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { Backend } from "./backend.ts";
+import { randomId } from "./random-id.ts";
 import { checkName, recordFormat, recordLimits, writerClaim } from "./volume-record.ts";
 import type { Attachment, Change, VolumeRecord } from "./volume-record.ts";
 
@@ -33,6 +34,11 @@ export class Catalog {
 
   now(): string {
     return new Date(this.parts.clock.wallTime().sec * 1000).toISOString().replace(".000", "");
+  }
+
+  /** The random part keeps a writer out of a later volume that has the same name and epoch. */
+  nextWriterKey({ epoch }: VolumeRecord): string {
+    return `${epoch + 1}-${randomId(this.parts.random).slice(0, 8)}`;
   }
 
   async find(name: string): Promise<VolumeRecord | null> {

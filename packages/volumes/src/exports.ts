@@ -7,14 +7,19 @@
  *     db@monday       a snapshot, read-only
  *
  * NBD does not say which connections belong to one client. Only the second form does, so only it
- * allows several connections that write.
+ * allows several connections that write. The target of a migration has that form too, but only one
+ * connection until it is the writer.
  */
 import { CfsError, Periodic } from "@cfs/core";
 import { fenced } from "./backend.ts";
 import type { Backend, Claim, Disk } from "./backend.ts";
 import { inUse } from "./catalog.ts";
 import type { Catalog } from "./catalog.ts";
-import { contentOf, hasWriter, mustBeReady, splitName, writerClaim } from "./volume-record.ts";
+import { AttachedWriter } from "./migration/attached-writer.ts";
+import type { WriterRole } from "./migration/attached-writer.ts";
+import { dropMigration, isMoving } from "./migration/migrations.ts";
+import type { HandOverCounts } from "./migration/target-disk.ts";
+import { contentOf, hasWriter, migrationOf, mustBeReady, splitName, writerClaim } from "./volume-record.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 import { readOnlyKey } from "./volumes.ts";
 import type { Volumes } from "./volumes.ts";
@@ -54,6 +59,8 @@ interface SharedDisk {
   /** Null for readers. */
   readonly epoch: number | null;
   readonly disk: Disk;
+  /** Null for readers, and for the plain name. */
+  readonly attached: AttachedWriter | null;
   readonly claim: Claim;
   readonly clients: Set<ExportClient>;
   sizeBytes: number;
@@ -68,17 +75,19 @@ function parse(exportName: string): Wanted {
 
 function infoOf(record: VolumeRecord, { name, snapshot, key }: Wanted): ExportInfo {
   const { sizeBytes } = contentOf(record, snapshot);
+  const isTarget = migrationOf(record)?.key === key;
   if (key === null || key === readOnlyKey) mustBeReady(record);
-  else if (record.attachments[0]?.key !== key) {
+  else if (record.attachments[0]?.key !== key && !isTarget) {
     throw new CfsError("STALE_HANDLE", `volume ${name} was detached from this export name, or never had it`, {
       details: { next: `see its attachments: cfs volume describe ${name}` },
     });
   }
   const isReadOnly = snapshot !== null || key === readOnlyKey || record.attachments[0]?.isReadOnly === true;
-  return { sizeBytes, isReadOnly, allowsManyConnections: isReadOnly || key !== null };
+  return { sizeBytes, isReadOnly, allowsManyConnections: isReadOnly || (key !== null && !isTarget) };
 }
 
 export class Exports {
+  readonly handOvers: HandOverCounts = { done: 0, refused: 0 };
   readonly #volumes: Volumes;
   readonly #catalog: Catalog;
   readonly #backend: Backend;
@@ -90,9 +99,7 @@ export class Exports {
     this.#volumes = volumes;
     this.#catalog = volumes.catalog;
     this.#backend = volumes.catalog.parts.backend;
-    this.#catalog.listeners.add((name, record) => {
-      for (const shared of this.#disks.values()) if (shared.wanted.name === name) this.#follow(shared, record);
-    });
+    this.#catalog.listeners.add((name, record) => this.#followAll(name, record));
     this.#watch = new Periodic(this.#catalog.parts, { intervalMs: 1_000, failure: "the open volumes were not checked" }, async () => {
       for (const shared of [...this.#disks.values()]) {
         this.#follow(shared, await this.#catalog.find(shared.wanted.name));
@@ -105,6 +112,12 @@ export class Exports {
   /** The volumes that clients have open, or a snapshot of which. */
   get openNames(): string[] {
     return [...new Set(Array.from(this.#disks.values(), ({ wanted }) => wanted.name))];
+  }
+
+  /** The volumes that clients have open for writing. */
+  get writers(): { readonly volume: string; readonly role: WriterRole }[] {
+    const writing = [...this.#disks.values()].filter(({ epoch }) => epoch !== null);
+    return writing.map(({ wanted, attached }) => ({ volume: wanted.name, role: attached?.role ?? "writer" }));
   }
 
   async names(): Promise<string[]> {
@@ -121,6 +134,8 @@ export class Exports {
     const wanted = parse(exportName);
     return this.#catalog.change(wanted.name, async (record) => {
       const info = infoOf(record, wanted);
+      // Nobody may join the target of a cancelled migration, whose epoch is used again.
+      this.#followAll(wanted.name, record);
       const claimKey = info.isReadOnly ? contentOf(record, wanted.snapshot).image : writerClaim(record);
       const shared =
         (info.allowsManyConnections ? this.#disks.get(claimKey) : undefined) ??
@@ -134,7 +149,10 @@ export class Exports {
         get sizeBytes() {
           return shared.sizeBytes;
         },
-        resize: async (sizeBytes) => void (await this.#volumes.resize(wanted.name, sizeBytes, shared.epoch ?? -1)),
+        resize: async (sizeBytes) => {
+          await shared.attached?.takeOver();
+          await this.#volumes.resize(wanted.name, sizeBytes, shared.epoch ?? -1);
+        },
         abandon: (reason) => this.#abandon(shared, reason),
         close: () => this.#leave(shared, client),
       };
@@ -147,13 +165,16 @@ export class Exports {
 
   async #openWriter(record: VolumeRecord, wanted: Wanted, client: ExportClient): Promise<SharedDisk> {
     await this.#mustBeFree(record, wanted);
-    const epoch = record.epoch + (wanted.key === null ? 1 : 0);
+    const migration = migrationOf(record);
+    const epoch = record.epoch + (wanted.key === null || wanted.key === migration?.key ? 1 : 0);
     const shared = await this.#openDisk(record, wanted, epoch);
     try {
       // Saving fails if a detach has overtaken this process while it was paused.
       const attachments = [{ client: client.name, isReadOnly: false, key: null }];
       if (wanted.key === null) await this.#catalog.save(record, { epoch, attachments }, "attached", client.name);
-      else await this.#catalog.save(record, {});
+      else if (migration === null) await this.#catalog.save(record, {});
+      else if (migration.key === wanted.key) await this.#catalog.save(record, { migration: { ...migration, isOpened: true } });
+      else await dropMigration(this.#catalog, record, migration);
       return shared;
     } catch (reason) {
       await release(shared);
@@ -163,6 +184,10 @@ export class Exports {
 
   async #mustBeFree(record: VolumeRecord, { name, key }: Wanted): Promise<void> {
     if (key !== null) {
+      const migration = migrationOf(record);
+      // The guest may have moved, so a new connection on either side can be a second guest.
+      if (migration?.isOpened === true) throw isMoving(name, migration);
+      if (migration?.key === key) return;
       if (!(await this.#catalog.staysClaimed(writerClaim(record)))) return;
       throw new CfsError("BUSY", `volume ${name} is open on another gateway`, { details: { next: "disconnect from that gateway first" } });
     }
@@ -180,15 +205,17 @@ export class Exports {
     const claimKey = epoch === null ? image : writerClaim({ ...record, epoch });
     const claim = await this.#backend.claim(claimKey);
     try {
+      const attached = epoch === null || wanted.key === null ? null : await this.#openAttached(record, wanted.key);
       return {
         wanted,
+        attached,
         claimKey,
         image,
         epoch,
         claim,
         sizeBytes,
         clients: new Set(),
-        disk: await this.#backend.open(image, epoch !== null),
+        disk: attached?.disk ?? (await this.#backend.open(image, epoch !== null)),
       };
     } catch (reason) {
       await claim.release();
@@ -196,11 +223,24 @@ export class Exports {
     }
   }
 
+  #openAttached(record: VolumeRecord, key: string): Promise<AttachedWriter> {
+    const migration = migrationOf(record);
+    if (migration?.key === key) return AttachedWriter.openTarget(this.#catalog, record, migration, this.handOvers);
+    return AttachedWriter.open(this.#catalog, record, key);
+  }
+
+  #followAll(name: string, record: VolumeRecord | null): void {
+    for (const shared of this.#disks.values()) if (shared.wanted.name === name) this.#follow(shared, record);
+  }
+
   /** The back end fences a writer at once. This only closes its connections. */
   #follow(shared: SharedDisk, record: VolumeRecord | null): void {
+    const { attached, epoch, clients } = shared;
+    if (clients.size === 0) return;
     const content = record === null ? undefined : [record, ...record.snapshots].find(({ image }) => image === shared.image);
-    if (record === null || content === undefined || (shared.epoch !== null && !hasWriter(record, shared.epoch)))
-      this.#abandon(shared, fenced());
+    if (record === null || content === undefined) return this.#abandon(shared, fenced());
+    const end = attached !== null ? attached.follow(record) : epoch === null || hasWriter(record, epoch) ? null : fenced();
+    if (end !== null) this.#abandon(shared, end);
     else shared.sizeBytes = Math.max(shared.sizeBytes, content.sizeBytes);
   }
 
@@ -218,6 +258,7 @@ export class Exports {
     if (shared.clients.size > 0) return;
     this.#forget(shared);
     await release(shared);
+    await shared.attached?.cancelIfTarget();
     const { wanted, epoch, image } = shared;
     if (epoch === null || wanted.key !== null) return;
     await this.#backend.exclusive([wanted.name], async () => {
@@ -228,10 +269,11 @@ export class Exports {
   }
 }
 
-async function release({ claim, disk }: SharedDisk): Promise<void> {
+async function release({ claim, disk, attached }: SharedDisk): Promise<void> {
   try {
     await claim.release();
   } finally {
+    await attached?.settled();
     await disk.close();
   }
 }

@@ -14,6 +14,16 @@ export interface Attachment {
   readonly key: string | null;
 }
 
+/** The next writer, which may connect while the current one runs. */
+export interface Migration {
+  readonly client: string;
+  readonly key: string;
+  readonly epoch: number;
+  /** The fencing token of the current writer, from when its gateway flushes each write. */
+  readonly sourceToken: string | null;
+  readonly isOpened: boolean;
+}
+
 export interface SnapshotRecord {
   readonly name: string;
   readonly image: string;
@@ -31,6 +41,9 @@ export interface Change {
     | "snapshot-created"
     | "snapshot-deleted"
     | "rolled-back"
+    | "migration-started"
+    | "migration-cancelled"
+    | "handed-over"
     | "deleted";
   /** The client, the snapshot, the source or the size. */
   readonly detail: string;
@@ -60,6 +73,8 @@ export interface VolumeRecord {
   readonly epoch: number;
   /** One writer, or any number of readers. */
   readonly attachments: readonly Attachment[];
+  /** Read it with `migrationOf`. */
+  readonly migration?: Migration | null;
   /** A client that used the plain name was fenced, and could come back by that name. */
   readonly isPlainNameClosed: boolean;
   readonly snapshots: readonly SnapshotRecord[];
@@ -113,6 +128,12 @@ export function mustBeReady({ name, phase }: VolumeRecord): void {
 /** The key of the claim that a gateway has while the current writer is connected to it. */
 export function writerClaim({ image, epoch }: VolumeRecord): string {
   return `${image} ${epoch}`;
+}
+
+/** A migration ends with the attachment of its source. A detach by 0.3.0 keeps the field. */
+export function migrationOf(record: VolumeRecord): Migration | null {
+  const { migration = null } = record;
+  return migration !== null && hasWriter(record, migration.epoch - 1) ? migration : null;
 }
 
 export function hasWriter(record: VolumeRecord, epoch: number): boolean {

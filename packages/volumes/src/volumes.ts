@@ -11,25 +11,32 @@ import { fenced } from "./backend.ts";
 import type { Backend } from "./backend.ts";
 import { Catalog, inUse } from "./catalog.ts";
 import type { VolumeParts } from "./catalog.ts";
-import { randomId } from "./random-id.ts";
+import { beginMigration, cancelMigration, finishMigration, isMoving } from "./migration/migrations.ts";
 import { prepareRemoval, rollBack } from "./rollback.ts";
 import {
   checkName,
   checkSize,
   contentOf,
   hasWriter,
+  migrationOf,
   mustBeReady,
   recordFormat,
   recordLimits,
   splitName,
   writerClaim,
 } from "./volume-record.ts";
-import type { Attachment, SnapshotRecord, VolumeRecord } from "./volume-record.ts";
+import type { Attachment, Migration, SnapshotRecord, VolumeRecord } from "./volume-record.ts";
 
 export interface AttachmentInfo {
   readonly client: string;
   readonly isReadOnly: boolean;
   readonly exportName: string;
+}
+
+export interface MigrationInfo {
+  readonly client: string;
+  readonly exportName: string;
+  readonly state: "preparing" | "ready" | "open";
 }
 
 export interface VolumeInfo extends Pick<VolumeRecord, "name" | "sizeBytes" | "createdAt" | "source" | "epoch"> {
@@ -38,6 +45,10 @@ export interface VolumeInfo extends Pick<VolumeRecord, "name" | "sizeBytes" | "c
   readonly state: "creating" | "importing" | "available" | "in-use" | "deleting";
   /** Includes the data that it shares with snapshots and clones. */
   readonly allocatedBytes: number;
+  /** The client that has the right to write. */
+  readonly writer: string | null;
+  /** The client that gets it next. */
+  readonly migration: MigrationInfo | null;
   readonly isWriterConnected: boolean;
   readonly attachments: readonly AttachmentInfo[];
   readonly snapshots: readonly (Omit<SnapshotRecord, "image"> & { readonly id: string })[];
@@ -47,6 +58,10 @@ export const readOnlyKey = "ro";
 
 function infoOf(name: string, { client, isReadOnly, key }: Attachment): AttachmentInfo {
   return { client, isReadOnly, exportName: key === null ? name : `${name}/${key}` };
+}
+
+function migrationInfoOf(name: string, { client, key, sourceToken, isOpened }: Migration): MigrationInfo {
+  return { client, exportName: `${name}/${key}`, state: isOpened ? "open" : sourceToken === null ? "preparing" : "ready" };
 }
 
 export class Volumes {
@@ -162,6 +177,8 @@ export class Volumes {
       const leaving = old.attachments.filter((one) => client === null || one.client === client);
       const writer = old.attachments.find(({ isReadOnly }) => !isReadOnly);
       if (writer !== undefined && leaving.length === 0) throw inUse(old, `name that client, not ${client}`);
+      const migration = migrationOf(old);
+      if (migration?.isOpened === true && !isForced) throw isMoving(name, migration);
       if (writer !== undefined && !isForced && (await this.catalog.staysClaimed(writerClaim(old)))) {
         throw new CfsError("BUSY", `${writer.client} is still connected to volume ${name}`, {
           details: { next: `unmount and disconnect it there, or cut it off: cfs volume detach ${name} --force` },
@@ -176,6 +193,21 @@ export class Volumes {
       await this.#backend.fence(record.image);
       return this.#info(record);
     });
+  }
+
+  /** Lets `client` connect beside the writer. Its first write takes the right to write. */
+  async migrate(name: string, client: string): Promise<AttachmentInfo> {
+    return infoOf(name, { client, isReadOnly: false, key: await beginMigration(this.catalog, name, client) });
+  }
+
+  /** A source that is still connected needs `isForced`. */
+  finishMigration(name: string, client: string, isForced = false): Promise<VolumeInfo> {
+    return this.catalog.change(name, async (record) => this.#info(await finishMigration(this.catalog, record, client, isForced)));
+  }
+
+  /** A target that is still connected needs `isForced`. */
+  cancelMigration(name: string, client: string, isForced = false): Promise<VolumeInfo> {
+    return this.catalog.change(name, async (record) => this.#info(await cancelMigration(this.catalog, record, client, isForced)));
   }
 
   /** Makes a volume that only the caller can use, or takes over an import of the same source. */
@@ -205,9 +237,8 @@ export class Volumes {
     });
   }
 
-  /** The random part keeps a writer out of a later volume that has the same name and epoch. */
-  #nextWriter({ epoch }: VolumeRecord, client: string): Attachment {
-    return { client, isReadOnly: false, key: `${epoch + 1}-${randomId(this.catalog.parts.random).slice(0, 8)}` };
+  #nextWriter(record: VolumeRecord, client: string): Attachment {
+    return { client, isReadOnly: false, key: this.catalog.nextWriterKey(record) };
   }
 
   async #make(name: string, sizeBytes: number, source: string | null, sourceImage: string | null): Promise<VolumeRecord> {
@@ -237,6 +268,7 @@ export class Volumes {
   async #info(record: VolumeRecord): Promise<VolumeInfo> {
     const { name, sizeBytes, createdAt, source, epoch, phase } = record;
     const attachments = await this.catalog.attachments(record);
+    const migration = migrationOf(record);
     return {
       name,
       id: record.image,
@@ -246,6 +278,8 @@ export class Volumes {
       createdAt,
       source,
       epoch,
+      writer: attachments.find(({ isReadOnly }) => !isReadOnly)?.client ?? null,
+      migration: migration && migrationInfoOf(name, migration),
       isWriterConnected: hasWriter(record, epoch) && (await this.#backend.isClaimed(writerClaim(record))),
       attachments: attachments.map((one) => infoOf(name, one)),
       snapshots: record.snapshots.map(({ image, ...shown }) => ({ ...shown, id: image })),

@@ -10,13 +10,16 @@ import type { Ui } from "../output/output.ts";
 import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 import { certificatesCommand, exportCommand, importCommand } from "./volume-files.ts";
+import { migrateCommand } from "./volume-migrate.ts";
 
 /** Decimal sizes such as 20GB are rarely whole blocks, so they are rounded up. */
 function parseVolumeSize(text: string): number {
   return /[kmgt]b\s*$/i.test(text) ? Math.ceil(parseSize(text) / 4096) * 4096 : parseSize(text);
 }
 
-function clientsOf({ attachments }: VolumeInfo): string {
+function clientsOf({ attachments, writer, migration }: VolumeInfo): string {
+  // The API of a gateway of 0.3.0 lacks the field.
+  if (migration) return `${writer} (moving to ${migration.client})`;
   return attachments.map(({ client, isReadOnly }) => (isReadOnly ? `${client} (read-only)` : client)).join(", ");
 }
 
@@ -33,6 +36,8 @@ function printVolume(volume: VolumeInfo, ui: Ui): void {
       `to ${client} as ${exportName}, ${isReadOnly ? "read-only" : volume.isWriterConnected ? "connected" : "not connected"}`,
     );
   }
+  const { migration } = volume;
+  if (migration) line("moving", `to ${migration.client} as ${migration.exportName}, ${migration.state}`);
   for (const { name, createdAt, sizeBytes } of volume.snapshots)
     line("snapshot", `${volume.name}@${name}  ${createdAt}  ${formatBytes(sizeBytes)}`);
 }
@@ -245,7 +250,7 @@ export function volumeCommand(ui: Ui): Command {
     rollbackCommand,
     cloneCommand,
   ];
-  for (const make of [...makers, attachCommand, detachCommand, importCommand, exportCommand])
+  for (const make of [...makers, attachCommand, detachCommand, migrateCommand, importCommand, exportCommand])
     command.addCommand(withVolumeOptions(make(ui)));
   return command.addCommand(certificatesCommand(ui));
 }

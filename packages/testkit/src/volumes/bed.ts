@@ -25,10 +25,24 @@ export class Bed {
   readonly volumes: Volumes;
   readonly exports: Exports;
 
+  readonly #watches = new Set<() => void>();
+
   constructor(backend: Backend) {
+    const after: Clock["after"] = (delayMs, callback) => {
+      if (delayMs < 1_000) return clock.after(delayMs, callback);
+      this.#watches.add(callback);
+      return () => void this.#watches.delete(callback);
+    };
     this.backend = backend;
-    this.volumes = new Volumes({ ...parts, backend });
+    this.volumes = new Volumes({ ...parts, clock: { ...clock, after }, backend });
     this.exports = new Exports(this.volumes);
+  }
+
+  /** Starts what a gateway does once a second. */
+  tick(): void {
+    const due = [...this.#watches];
+    this.#watches.clear();
+    for (const watch of due) watch();
   }
 
   open(exportName: string): Promise<OpenExport> {

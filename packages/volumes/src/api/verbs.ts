@@ -18,6 +18,9 @@ export interface VerbResults {
   detach: VolumeInfo;
   mount: AttachmentInfo & { uri: string };
   unmount: VolumeInfo;
+  migrate: AttachmentInfo;
+  "finish-migration": VolumeInfo;
+  "cancel-migration": VolumeInfo;
   locate: { uri: string };
   "begin-import": { exportName: string; importedBytes: number };
   "advance-import": VolumeInfo;
@@ -78,6 +81,7 @@ function taking<F extends Fields, Result>(
 export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => string): CallVerb {
   const name = "string";
   const attachment = { name, client: "string", isReadOnly: "boolean?" } as const;
+  const migrationEnd = { name, client: "string", isForced: "boolean?" } as const;
   const detach = taking({ name, client: "string?", isForced: "boolean?" }, (it) => volumes.detach(it.name, it.client ?? null, it.isForced));
   const handlers: { [V in Verb]: Handler<VerbResults[V]> } = {
     list: taking({ name: "string?" }, async (it) => ({
@@ -99,6 +103,9 @@ export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => str
       return { ...attached, uri: uriOf(attached.exportName) };
     }),
     unmount: detach,
+    migrate: taking({ name, client: "string" }, (it) => volumes.migrate(it.name, it.client)),
+    "finish-migration": taking(migrationEnd, (it) => volumes.finishMigration(it.name, it.client, it.isForced)),
+    "cancel-migration": taking(migrationEnd, (it) => volumes.cancelMigration(it.name, it.client, it.isForced)),
     locate: taking({ exportName: "string" }, async (it) => ({ uri: uriOf(it.exportName) })),
     "begin-import": taking({ name, sizeBytes: "number", source: "string" }, (it) => volumes.beginImport(it.name, it.sizeBytes, it.source)),
     "advance-import": taking({ name, exportName: "string", importedBytes: "number" }, (it) =>

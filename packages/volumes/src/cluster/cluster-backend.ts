@@ -175,15 +175,19 @@ export class ClusterBackend implements Backend {
     return (await unless(gone, () => this.#copies.allocatedBytes(id))) ?? 0;
   }
 
-  async open(id: string, isWriter: boolean): Promise<Disk> {
-    const mark = isWriter ? this.#ownMark + randomId(this.#parts.random) : null;
-    if (mark !== null) await this.#setWriter(id, mark);
+  async open(id: string, isWriter: boolean, token: string = randomId(this.#parts.random), fencedToken?: string): Promise<Disk> {
+    const mark = isWriter ? this.#ownMark + token : null;
+    if (mark !== null) await this.#setWriter(id, mark, fencedToken);
     const file = await this.#files.open(id, isWriter ? "write" : "read");
     return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, copies: this.#copies }, id, mark));
   }
 
-  fence(id: string): Promise<void> {
-    return this.#setWriter(id, null);
+  fence(id: string, token?: string): Promise<void> {
+    return this.#setWriter(id, null, token);
+  }
+
+  async writerTokens(id: string): Promise<string[]> {
+    return (await this.#files.xattrNames(await this.#files.find(id), writerMark)).map((mark) => mark.slice(this.#ownMark.length));
   }
 
   async close(): Promise<void> {
@@ -191,9 +195,10 @@ export class ClusterBackend implements Backend {
     await this.#locks[Symbol.asyncDispose]();
   }
 
-  async #setWriter(id: string, mark: string | null): Promise<void> {
+  async #setWriter(id: string, mark: string | null, fencedToken = ""): Promise<void> {
     await using file = await this.#files.open(id, "write");
-    await this.#files.removeXattrs(file.ino, await this.#files.xattrNames(file.ino, writerMark));
+    const fencedMarks = (await this.#files.xattrNames(file.ino, writerMark)).filter((old) => old.endsWith(fencedToken));
+    await this.#files.removeXattrs(file.ino, fencedMarks);
     if (mark !== null) await this.#files.mark(file.ino, mark);
     await this.#vfs.sync(file.handle, false);
   }

@@ -86,6 +86,12 @@ export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logge
   const nbd = serveNbd(stack, volumes, metrics?.calls, gateway);
   if (metrics !== null) {
     metrics.set.gauge("cfs_nbd_connections", "Open connections", () => nbd.connectionCount);
+    metrics.set.gauge("cfs_nbd_volume_role", "1 for each writer, and for the source and the target of a migration", () =>
+      (gateway.exports?.writers ?? []).map((labels) => [labels, 1]),
+    );
+    metrics.set.counter("cfs_nbd_hand_overs_total", "Attempts of targets to take the right to write, by result", () =>
+      Object.entries<number>({ ...gateway.exports?.handOvers }).map(([result, count]) => [{ result }, count]),
+    );
     addSessionMetrics(metrics.set, () => [...sessions]);
   }
   for (const endpoint of endpoints) await listen(nbd.newListener("path" in endpoint ? null : security), endpoint, logger);

@@ -17,6 +17,7 @@ export class LocalBackend<C extends Chunk> implements Backend {
   /** The last call of `exclusive` for each name that has one. */
   readonly #turns = new Map<string, Promise<unknown>>();
   readonly #claims = new Map<Claim, string>();
+  readonly #tokens = new WeakMap<Disk, string>();
 
   /** Closing the back end closes the store. */
   constructor(store: ChunkStore<C>, random: Random) {
@@ -95,16 +96,25 @@ export class LocalBackend<C extends Chunk> implements Backend {
     return count * blockBytes;
   }
 
-  async open(id: string, isWriter: boolean): Promise<Disk> {
+  /** An image has one writer, and no call loses its lock. So this needs no `fencedToken`. */
+  async open(id: string, isWriter: boolean, token: string = randomId(this.#random)): Promise<Disk> {
     const image = this.#store.table.image(id);
     const disk = new LocalDisk(this.#store, image);
+    this.#tokens.set(disk, token);
     if (isWriter) await image.gate.alone(() => void (image.writer = disk));
     return disk;
   }
 
-  async fence(id: string): Promise<void> {
+  async fence(id: string, token?: string): Promise<void> {
     const image = this.#store.table.image(id);
-    await image.gate.alone(() => void (image.writer = null));
+    await image.gate.alone(() => {
+      if (token === undefined || this.writerTokens(id).includes(token)) image.writer = null;
+    });
+  }
+
+  writerTokens(id: string): string[] {
+    const { writer } = this.#store.table.image(id);
+    return writer === null ? [] : [this.#tokens.get(writer) as string];
   }
 
   async close(): Promise<void> {

@@ -1,0 +1,154 @@
+/**
+ * The disk of the target of a migration. It begins as a reader, and takes the right to write when
+ * its client shows that it runs: by a change, or by more reads than `EarlyReads` can keep.
+ *
+ * Invariant: before its first change, the record names it as the writer, the source is fenced, and
+ * its early reads were found current behind that fence.
+ */
+import { CfsError } from "@cfs/core";
+import type { Awaitable } from "@cfs/vfs";
+import { fenced } from "../backend.ts";
+import type { Disk, Extent } from "../backend.ts";
+import type { Catalog } from "../catalog.ts";
+import { Gate } from "../gate.ts";
+import { migrationOf } from "../volume-record.ts";
+import type { VolumeRecord } from "../volume-record.ts";
+import { EarlyReads } from "./early-reads.ts";
+import { dropMigration, handOver, isSourcePrepared } from "./migrations.ts";
+import type { Writer } from "./source-disk.ts";
+
+export interface HandOverCounts {
+  done: number;
+  refused: number;
+}
+
+export interface Target extends Writer {
+  readonly sourceToken: string;
+  /** The tokens that the image had when the client connected. */
+  readonly earlierTokens: readonly string[];
+}
+
+const attemptsMax = 5;
+const staleReads = "the source has changed what this client has read";
+
+export class TargetDisk implements Disk {
+  readonly lend?: NonNullable<Disk["lend"]>;
+  readonly #catalog: Catalog;
+  readonly #counts: HandOverCounts;
+  readonly #target: Target;
+  readonly #reader: Disk;
+  readonly #gate = new Gate();
+  readonly #reads = new EarlyReads();
+  #writer: Disk | null = null;
+  #refusal: CfsError | null = null;
+
+  constructor(catalog: Catalog, counts: HandOverCounts, target: Target, reader: Disk) {
+    this.#catalog = catalog;
+    this.#counts = counts;
+    this.#target = target;
+    this.#reader = reader;
+    if (reader.lend !== undefined) this.lend = (...range) => this.#writer?.lend?.(...range) ?? Promise.resolve(null);
+  }
+
+  get isWriter(): boolean {
+    return this.#writer !== null;
+  }
+
+  read(offsetBytes: number, target: Uint8Array): Awaitable<void> {
+    if (this.#writer !== null) return this.#writer.read(offsetBytes, target);
+    if (!this.#reads.reserve(target.length)) return this.takeOver().then((disk) => disk.read(offsetBytes, target));
+    return this.#gate.together(async () => {
+      await (this.#writer ?? this.#reader).read(offsetBytes, target);
+      this.#reads.note(offsetBytes, target);
+    });
+  }
+
+  write(offsetBytes: number, data: Uint8Array): Awaitable<void> {
+    if (this.#writer !== null) return this.#writer.write(offsetBytes, data);
+    return this.takeOver().then((disk) => disk.write(offsetBytes, data));
+  }
+
+  zero(offsetBytes: number, lengthBytes: number): Awaitable<void> {
+    if (this.#writer !== null) return this.#writer.zero(offsetBytes, lengthBytes);
+    return this.takeOver().then((disk) => disk.zero(offsetBytes, lengthBytes));
+  }
+
+  /** The changes of the source are durable already. */
+  flush(): Awaitable<void> {
+    return this.#writer?.flush();
+  }
+
+  /** The source could fill a hole, but "data" is always true. */
+  extents(offsetBytes: number, lengthBytes: number, countMax: number): Awaitable<Extent[]> {
+    return this.#writer?.extents(offsetBytes, lengthBytes, countMax) ?? [{ lengthBytes, isHole: false }];
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.#writer?.close();
+    } finally {
+      await this.#reader.close();
+    }
+  }
+
+  /** A refusal is final. After any other failure, the next call goes on where this has stopped. */
+  takeOver(): Promise<Disk> {
+    return this.#gate.alone(async () => {
+      for (let attempt = 1; this.#writer === null; attempt++) {
+        if (this.#refusal !== null) throw this.#refusal;
+        try {
+          await this.#catalog.change(this.#target.name, (record) => this.#attempt(record));
+        } catch (reason) {
+          if (attempt === attemptsMax || !["AGAIN", "IO", "STALE_HANDLE"].includes(CfsError.from(reason).code)) throw reason;
+        }
+      }
+      return this.#writer;
+    });
+  }
+
+  async #attempt(record: VolumeRecord): Promise<void> {
+    const { key, image, token, earlierTokens } = this.#target;
+    const migration = migrationOf(record);
+    if (migration?.key === key) {
+      // A refusal before the fence leaves the source running.
+      const isPrepared = await isSourcePrepared(this.#catalog, record, migration);
+      if (isPrepared && (await this.#reads.areCurrent(this.#reader)))
+        return this.#fenceSource(await handOver(this.#catalog, record, migration));
+      await dropMigration(this.#catalog, record, migration);
+      this.#refuse(isPrepared ? staleReads : "the source has opened it again");
+    } else if (record.attachments[0]?.key === key) {
+      const tokens = await this.#catalog.parts.backend.writerTokens(image);
+      if (tokens.every((one) => one === token || earlierTokens.includes(one))) return this.#fenceSource(record);
+      this.#refuse("another gateway has opened it");
+    } else this.#refusal = fenced();
+  }
+
+  /** This process may have been paused for long, so it fences no other writer than the source. */
+  async #fenceSource(record: VolumeRecord): Promise<void> {
+    const { name, client, image, token, sourceToken } = this.#target;
+    const { backend, logger } = this.#catalog.parts;
+    const disk = await backend.open(image, true, token, sourceToken);
+    try {
+      if (!(await this.#reads.areCurrent(this.#reader))) {
+        // The name ends first, because QEMU connects again after a refusal.
+        await this.#catalog.save(record, { attachments: [] }, "fenced", client);
+        return this.#refuse(staleReads);
+      }
+      // Saving fails if a detach has overtaken this process.
+      await this.#catalog.save(record, {});
+      this.#writer = disk;
+      this.#counts.done++;
+      logger.info("the right to write has passed to this gateway", { volume: name, writer: client, epoch: record.epoch });
+    } finally {
+      if (this.#writer === null) await disk.close();
+    }
+  }
+
+  #refuse(reason: string): void {
+    const { name, client } = this.#target;
+    const next = "two guests seem to use this disk; stop this one, which has written nothing";
+    this.#refusal = new CfsError("STALE_HANDLE", `${client} may not write to volume ${name}, because ${reason}`, { details: { next } });
+    this.#counts.refused++;
+    this.#catalog.parts.logger.warn("a hand-over was refused", { volume: name, client, reason, next });
+  }
+}

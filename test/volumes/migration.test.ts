@@ -1,0 +1,136 @@
+/** The right to write passes between real gateways. Needs QEMU, and the history for 0.3.0. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { Cable, Cluster, freePort } from "@cfs/testkit";
+import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
+import { expect, test } from "vitest";
+import { buildMs, builtRelease } from "../releases/built-release.ts";
+import { whySkipped } from "../settings.ts";
+import { patience, qemu, RingGuest } from "./ring-guest.ts";
+import { MiB, Site } from "./site.ts";
+
+const hasQemu = process.arch === "x64" && existsSync(qemu);
+if (!hasQemu) console.warn(`live migration is not tested: it needs x86-64 and ${qemu}`);
+const block = (value: number): Buffer => Buffer.alloc(8192, value);
+
+async function migrate(site: Site, client: string, name = "db"): Promise<string> {
+  return String((await site.api("migrate", { name, client }))["exportName"]);
+}
+
+async function hostOf(store: string[]): Promise<Site> {
+  return Object.assign(await Site.open("memory"), { store });
+}
+
+test.skipIf(!hasQemu)(
+  "a guest that writes survives a cancel, moves, and returns past a stopped gateway",
+  { timeout: 400_000 },
+  async () => {
+    await using one = await Site.open("cluster");
+    await using two = await hostOf(one.store);
+    const httpPort = await freePort();
+    const metrics = async (): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+    const drive = (site: Site, name: string): string => `file=${site.uri(name)},format=raw`;
+    const incoming = ["-incoming", "defer"];
+    await one.start();
+    await two.start("--http", `127.0.0.1:${httpPort}`);
+    await one.must("as", "-o", "ring.o", join(import.meta.dirname, "src/ring.s"));
+    await one.must("objcopy", "-O", "binary", "-j", ".text", "ring.o", "ring");
+    const firstName = await one.attached("db", MiB);
+    await one.qemuIo(firstName, "write -s ring 0 512");
+    await using first = await RingGuest.start(one, drive(one, firstName));
+    await first.expectRunning();
+    await expect(TestClient.open(two.port, firstName)).rejects.toThrow("open on another gateway");
+
+    await using failed = await RingGuest.start(two, drive(two, await migrate(two, "two")), ...incoming);
+    await first.beginMigration(failed, 4096);
+    await first.expectMigration("active");
+    await first.ask("migrate_cancel");
+    await failed.ended;
+    await expect.poll(() => one.log, patience).toContain("a migration was cancelled");
+    await first.expectRunning();
+
+    await using second = await RingGuest.start(two, drive(two, await one.volume("migrate", "db", "--to", "two")), ...incoming);
+    expect(await one.volume("list")).toContain("vm (moving to two)");
+    expect(await metrics()).toContain('cfs_nbd_volume_role{volume="db",role="target"} 1');
+    await first.beginMigration(second);
+    await second.expectRunning();
+    expect(await one.volume("migrate", "db", "--to", "two", "--finish")).toBe("two has the right to write to volume db");
+    expect(await metrics()).toMatch(/role="writer"} 1.*cfs_nbd_hand_overs_total{result="done"} 1/s);
+    expect(two.log).toContain("the right to write has passed to this gateway");
+
+    await using third = await RingGuest.start(one, drive(one, await migrate(one, "one")), ...incoming, "-S");
+    await second.beginMigration(third);
+    await third.expectMigration("completed");
+    two.gateway?.kill("SIGSTOP");
+    await third.ask("cont");
+    await third.expectRunning();
+    // The old guest now runs too, by mistake.
+    await second.ask("cont");
+    two.gateway?.kill("SIGCONT");
+    await expect.poll(() => second.output, patience).toMatch(/[WE]/);
+    await third.expectRunning();
+    expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null, isWriterConnected: true });
+  },
+);
+
+test("a source that is cut off loses no answered write, and lands no late one", async () => {
+  await using cable = await Cable.open();
+  await using cluster = await Cluster.start({ drives: 1, serverFlags: ["--advertise", cable.address] });
+  cable.serverPort = cluster.port;
+  await using one = await hostOf(["--server", cable.address]);
+  await using two = await hostOf(["--server", cluster.address]);
+  await one.start();
+  await two.start();
+  await using source = await TestClient.open(one.port, await one.attached("db", MiB));
+  expect(await source.request(command.write, 0, Buffer.alloc(MiB, 1))).toBe(0);
+  await using target = await TestClient.open(two.port, await migrate(two, "two"));
+  // The second gateway has the old bytes in its cache.
+  await two.qemuIo("db/ro", "read -P 1 0 1M");
+  expect(await source.request(command.write, 0, block(2))).toBe(0);
+  cable.cut();
+  const late = source.request(command.write, 0, block(9));
+  expect((await target.read(0, 8192))[0]).toBe(2);
+  expect(await target.request(command.write, 8192, block(3))).toBe(0);
+  cable.repair();
+  expect(await late).not.toBe(0);
+  for (const site of [one, two]) await site.qemuIo("db/ro", "read -P 2 0 8k", "read -P 3 8k 8k", "read -P 1 16k 8k");
+});
+
+test.skipIf(whySkipped("the release") !== null)(
+  "a gateway of 0.3.0 takes no part, and serves the result",
+  { timeout: buildMs },
+  async () => {
+    await using site = await Site.open("cluster");
+    await using old = await hostOf(site.store);
+    old.release = await builtRelease("83892ea5");
+    await site.start();
+    await old.start();
+    await using stays = await TestClient.open(old.port, await old.attached("stays", MiB));
+    await expect(migrate(site, "new", "stays")).rejects.toThrow("it needs cfs 0.4.0");
+    expect(await stays.request(command.write, 0, block(1), commandFlag.fua)).toBe(0);
+
+    const sourceName = await site.attached("db", MiB);
+    const begin = async (): Promise<TestClient> => {
+      await using source = await TestClient.open(site.port, sourceName);
+      await source.request(command.write, 0, block(1));
+      const targetName = await migrate(site, "next");
+      await expect(TestClient.open(old.port, targetName)).rejects.toThrow("never had it");
+      return await TestClient.open(site.port, targetName);
+    };
+    {
+      await using refused = await begin();
+      await old.qemuIo(sourceName, "write -P 2 0 8k");
+      expect(await refused.request(command.write, 0, block(9))).toBe(5);
+      await using target = await begin();
+      await old.api("snapshot", { name: "db", snapshot: "s" });
+      expect(await target.request(command.write, 0, block(3))).toBe(0);
+      await expect(TestClient.open(old.port, sourceName)).rejects.toThrow("was detached");
+      await expect(old.api("detach", { name: "db" })).rejects.toThrow("next is still connected");
+    }
+    await old.api("detach", { name: "db" });
+    await old.qemuIo("db", "read -P 3 0 8k");
+    await site.api("rollback", { name: "db", snapshot: "s" });
+    await old.qemuIo("db", "read -P 1 0 8k", "write -P 4 0 8k");
+    await site.qemuIo("db", "read -P 4 0 8k");
+  },
+);
