@@ -7,6 +7,7 @@
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { Backend } from "./backend.ts";
+import { randomId } from "./random-id.ts";
 import { checkName, recordFormat, recordLimits, writerClaim } from "./volume-record.ts";
 import type { Attachment, Change, VolumeRecord } from "./volume-record.ts";
 
@@ -33,6 +34,11 @@ export class Catalog {
 
   now(): string {
     return new Date(this.parts.clock.wallTime().sec * 1000).toISOString().replace(".000", "");
+  }
+
+  /** The random part keeps a writer out of a later volume that has the same name and epoch. */
+  nextWriterKey({ epoch }: VolumeRecord): string {
+    return `${epoch + 1}-${randomId(this.parts.random).slice(0, 8)}`;
   }
 
   async find(name: string): Promise<VolumeRecord | null> {
@@ -89,8 +95,10 @@ export class Catalog {
   async erase(old: VolumeRecord): Promise<void> {
     const { backend } = this.parts;
     const record = await this.save(old, { phase: "deleting", attachments: [] });
-    // A snapshot that outlived its volume would get its extents first, which takes time.
-    for (const { image } of [...record.snapshots, record]) await backend.removeImage(image);
+    // A copy that outlived its source would get its extents first, which takes time and quota.
+    const images = [...record.snapshots, record].map(({ image }) => image);
+    const rank = (image: string): number => Number(image === record.baseImage);
+    for (const image of images.sort((one, other) => rank(one) - rank(other))) await backend.removeImage(image);
     await backend.erase(record.name);
     for (const listener of this.listeners) listener(record.name, null);
   }
@@ -112,6 +120,11 @@ export class Catalog {
       await pause(clock, leavingPollMs);
     }
     return false;
+  }
+
+  async mustBeUnread(image: string, name: string): Promise<void> {
+    if (!(await this.staysClaimed(image))) return;
+    throw new CfsError("BUSY", `a client reads ${name}`, { details: { next: "disconnect it first; the log of the gateway names it" } });
   }
 
   /** As `attachments`, but gives a client that is leaving the time to do so. */

@@ -3,19 +3,23 @@ import { hostname } from "node:os";
 import { formatBytes, shownText } from "@cfs/core";
 import type { VolumeInfo } from "@cfs/volumes/gateway";
 import type { Command } from "commander";
+import { confirm } from "../input/confirm.ts";
 import { flag, parseSize, UsageError } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 import { certificatesCommand, exportCommand, importCommand } from "./volume-files.ts";
+import { migrateCommand } from "./volume-migrate.ts";
 
 /** Decimal sizes such as 20GB are rarely whole blocks, so they are rounded up. */
 function parseVolumeSize(text: string): number {
   return /[kmgt]b\s*$/i.test(text) ? Math.ceil(parseSize(text) / 4096) * 4096 : parseSize(text);
 }
 
-function clientsOf({ attachments }: VolumeInfo): string {
+function clientsOf({ attachments, writer, migration }: VolumeInfo): string {
+  // The API of a gateway of 0.3.0 lacks the field.
+  if (migration) return `${writer} (moving to ${migration.client})`;
   return attachments.map(({ client, isReadOnly }) => (isReadOnly ? `${client} (read-only)` : client)).join(", ");
 }
 
@@ -32,6 +36,8 @@ function printVolume(volume: VolumeInfo, ui: Ui): void {
       `to ${client} as ${exportName}, ${isReadOnly ? "read-only" : volume.isWriterConnected ? "connected" : "not connected"}`,
     );
   }
+  const { migration } = volume;
+  if (migration) line("moving", `to ${migration.client} as ${migration.exportName}, ${migration.state}`);
   for (const { name, createdAt, sizeBytes } of volume.snapshots)
     line("snapshot", `${volume.name}@${name}  ${createdAt}  ${formatBytes(sizeBytes)}`);
 }
@@ -141,6 +147,30 @@ function snapshotCommand(ui: Ui): Command {
     });
 }
 
+function rollbackCommand(ui: Ui): Command {
+  return newCommand({
+    name: "rollback",
+    description: "set a detached volume back to a snapshot; all its snapshots stay",
+    examples: [
+      ["cfs volume rollback db@monday", "asks first"],
+      ["cfs volume rollback db@monday --yes", "in a script"],
+    ],
+  })
+    .argument("<snapshot>", "VOLUME@SNAPSHOT")
+    .option("--yes", "do not ask")
+    .action(async (text: string, { yes }: { yes?: true }, command: Command) => {
+      const [, name, snapshot] = /^(.*?)@(.*)$/s.exec(text) ?? [];
+      if (name === undefined) throw new UsageError("a rollback needs VOLUME@SNAPSHOT", `list the snapshots: cfs volume describe ${text}`);
+      if (!yes) {
+        const keep = `to keep it, first run: cfs volume snapshot ${name}@NAME`;
+        if (!process.stdin.isTTY) throw new UsageError(`a rollback discards what ${name} holds now`, `add --yes; ${keep}`);
+        await confirm(`Discard what ${name} holds now, and go back to ${snapshot}?`, ui);
+      }
+      const volume = await withVolumes(command, ui, (call) => call("rollback", { name, snapshot }));
+      ui.result(volume, () => ui.print(`rolled back volume ${name} to ${snapshot}; it has ${formatBytes(volume.sizeBytes)}`));
+    });
+}
+
 function cloneCommand(ui: Ui): Command {
   return newCommand({
     name: "clone",
@@ -210,8 +240,17 @@ export function volumeCommand(ui: Ui): Command {
       ["cfs gateway nbd", "serve it at nbd://127.0.0.1/db"],
     ],
   });
-  const makers = [createCommand, listCommand, describeCommand, resizeCommand, deleteCommand, snapshotCommand, cloneCommand];
-  for (const make of [...makers, attachCommand, detachCommand, importCommand, exportCommand])
+  const makers = [
+    createCommand,
+    listCommand,
+    describeCommand,
+    resizeCommand,
+    deleteCommand,
+    snapshotCommand,
+    rollbackCommand,
+    cloneCommand,
+  ];
+  for (const make of [...makers, attachCommand, detachCommand, migrateCommand, importCommand, exportCommand])
     command.addCommand(withVolumeOptions(make(ui)));
   return command.addCommand(certificatesCommand(ui));
 }

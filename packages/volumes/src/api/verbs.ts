@@ -11,12 +11,16 @@ export interface VerbResults {
   create: VolumeInfo;
   clone: VolumeInfo;
   snapshot: VolumeInfo;
+  rollback: VolumeInfo;
   resize: VolumeInfo;
   delete: { deleted: string };
   attach: AttachmentInfo;
   detach: VolumeInfo;
   mount: AttachmentInfo & { uri: string };
   unmount: VolumeInfo;
+  migrate: AttachmentInfo;
+  "finish-migration": VolumeInfo;
+  "cancel-migration": VolumeInfo;
   locate: { uri: string };
   "begin-import": { exportName: string; importedBytes: number };
   "advance-import": VolumeInfo;
@@ -77,6 +81,7 @@ function taking<F extends Fields, Result>(
 export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => string): CallVerb {
   const name = "string";
   const attachment = { name, client: "string", isReadOnly: "boolean?" } as const;
+  const migrationEnd = { name, client: "string", isForced: "boolean?" } as const;
   const detach = taking({ name, client: "string?", isForced: "boolean?" }, (it) => volumes.detach(it.name, it.client ?? null, it.isForced));
   const handlers: { [V in Verb]: Handler<VerbResults[V]> } = {
     list: taking({ name: "string?" }, async (it) => ({
@@ -86,6 +91,7 @@ export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => str
     create: taking({ name, sizeBytes: "number" }, (it) => volumes.create(it.name, it.sizeBytes)),
     clone: taking({ name, source: "string" }, (it) => volumes.clone(it.source, it.name)),
     snapshot: taking({ name, snapshot: "string" }, (it) => volumes.snapshot(it.name, it.snapshot)),
+    rollback: taking({ name, snapshot: "string" }, (it) => volumes.rollback(it.name, it.snapshot)),
     resize: taking({ name, sizeBytes: "number" }, (it) => volumes.resize(it.name, it.sizeBytes)),
     delete: taking({ name, withSnapshots: "boolean?" }, (it) =>
       volumes.delete(it.name, it.withSnapshots).then(() => ({ deleted: it.name })),
@@ -97,6 +103,9 @@ export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => str
       return { ...attached, uri: uriOf(attached.exportName) };
     }),
     unmount: detach,
+    migrate: taking({ name, client: "string" }, (it) => volumes.migrate(it.name, it.client)),
+    "finish-migration": taking(migrationEnd, (it) => volumes.finishMigration(it.name, it.client, it.isForced)),
+    "cancel-migration": taking(migrationEnd, (it) => volumes.cancelMigration(it.name, it.client, it.isForced)),
     locate: taking({ exportName: "string" }, async (it) => ({ uri: uriOf(it.exportName) })),
     "begin-import": taking({ name, sizeBytes: "number", source: "string" }, (it) => volumes.beginImport(it.name, it.sizeBytes, it.source)),
     "advance-import": taking({ name, exportName: "string", importedBytes: "number" }, (it) =>

@@ -12,10 +12,12 @@
 import { hash } from "node:crypto";
 import { CfsError, lockEndMax, Serial } from "@cfs/core";
 import type { InodeNumber, Logger, Random } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { GuardedVfs, LockRange } from "@cfs/vfs";
 import type { Backend, Claim, Disk } from "../backend.ts";
 import { randomId } from "../random-id.ts";
+import { identityOf } from "../volume-record.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { ClusterDisk } from "./cluster-disk.ts";
 import { LazyCopies } from "./lazy-copies.ts";
@@ -87,11 +89,11 @@ export class ClusterBackend implements Backend {
   }
 
   async save(record: VolumeRecord): Promise<void> {
-    const { name, version, image } = record;
+    const { name, version } = record;
     const overtaken = new CfsError("AGAIN", `another command has changed volume ${name} meanwhile`, { details: { next: "try again" } });
     await using file = await this.#files.open(`records/${name}`, version === 1 ? "create" : "write");
     const old = await this.load(name);
-    if ((old?.version ?? 0) !== version - 1 || (old?.image ?? image) !== image) throw overtaken;
+    if ((old?.version ?? 0) !== version - 1 || identityOf(old ?? record) !== identityOf(record)) throw overtaken;
     const bytes = Buffer.from(JSON.stringify(record));
     if ((await unless(["EXISTS"], () => this.#vfs.setXattr(file.ino, recordPrefix + version, bytes, xattrCreate, false, root))) === null)
       throw overtaken;
@@ -151,6 +153,18 @@ export class ClusterBackend implements Backend {
     await this.#vfs.sync(file.handle, false);
   }
 
+  async mustBeChangeable(id: string): Promise<void> {
+    const found = await unless(gone, async () => this.#vfs.getAttributes(await this.#files.find(id)));
+    if (found === null || !isSealed(found.attributes)) return;
+    throw new CfsError("NOT_PERMITTED", `/.volumes/${id} is locked by retention, a legal hold or chattr`, {
+      details: { next: `see the lock: cfs admin retention show /.volumes/${id}` },
+    });
+  }
+
+  separateCopies(id: string): Promise<void> {
+    return this.#copies.separateCopies(id);
+  }
+
   async removeImage(id: string): Promise<void> {
     await unless(gone, () => this.fence(id));
     await this.#copies.remove(id);
@@ -161,15 +175,19 @@ export class ClusterBackend implements Backend {
     return (await unless(gone, () => this.#copies.allocatedBytes(id))) ?? 0;
   }
 
-  async open(id: string, isWriter: boolean): Promise<Disk> {
-    const mark = isWriter ? this.#ownMark + randomId(this.#parts.random) : null;
-    if (mark !== null) await this.#setWriter(id, mark);
+  async open(id: string, isWriter: boolean, token: string = randomId(this.#parts.random), fencedToken?: string): Promise<Disk> {
+    const mark = isWriter ? this.#ownMark + token : null;
+    if (mark !== null) await this.#setWriter(id, mark, fencedToken);
     const file = await this.#files.open(id, isWriter ? "write" : "read");
     return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, copies: this.#copies }, id, mark));
   }
 
-  fence(id: string): Promise<void> {
-    return this.#setWriter(id, null);
+  fence(id: string, token?: string): Promise<void> {
+    return this.#setWriter(id, null, token);
+  }
+
+  async writerTokens(id: string): Promise<string[]> {
+    return (await this.#files.xattrNames(await this.#files.find(id), writerMark)).map((mark) => mark.slice(this.#ownMark.length));
   }
 
   async close(): Promise<void> {
@@ -177,9 +195,10 @@ export class ClusterBackend implements Backend {
     await this.#locks[Symbol.asyncDispose]();
   }
 
-  async #setWriter(id: string, mark: string | null): Promise<void> {
+  async #setWriter(id: string, mark: string | null, fencedToken = ""): Promise<void> {
     await using file = await this.#files.open(id, "write");
-    await this.#files.removeXattrs(file.ino, await this.#files.xattrNames(file.ino, writerMark));
+    const fencedMarks = (await this.#files.xattrNames(file.ino, writerMark)).filter((old) => old.endsWith(fencedToken));
+    await this.#files.removeXattrs(file.ino, fencedMarks);
     if (mark !== null) await this.#files.mark(file.ino, mark);
     await this.#vfs.sync(file.handle, false);
   }
