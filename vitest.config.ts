@@ -28,12 +28,13 @@ const storedData = "test/releases/stored-data.test.ts";
 /** They run in `test:system`, so that `npm test` ends within 20 minutes on a slow machine. */
 const longUnitTests = [
   "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space,together}/*.test.ts",
-  "packages/testkit/src/{sim/regressions,shard/catch-up,conformance/transport-suite}.test.ts",
+  "packages/testkit/src/{sim/regressions,shard/catch-up,shard/batch-crashes,conformance/transport-suite}.test.ts",
   "packages/catalog/src/{catalog,indexer/follower.prop}.test.ts",
   "packages/engine/src/upkeep/reclaim/{defragmenter,large-deletes}.test.ts",
   "packages/engine/src/upkeep/repair/rebuild-rate.test.ts",
   "packages/membership/src/testing/planted.test.ts",
   "packages/object-store/src/watchdog.test.ts",
+  "packages/pool/src/parity/commit.test.ts",
   "packages/replication/src/group-log/group-log-damage.test.ts",
   "packages/rpc/src/fabric/fabric.test.ts",
   "packages/server/src/odd-requests.test.ts",
