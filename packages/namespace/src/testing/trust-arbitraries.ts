@@ -3,6 +3,7 @@ import type { InodeNumber } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
 import { emptyLoginBook } from "../trust/login-records.ts";
+import { namedKeyPlace } from "../trust/named-keys.ts";
 import type { Tenant } from "../trust/tenant-records.ts";
 import type { Enrolment, TokenRecord, TrustBook, TrustChange } from "../trust/trust-records.ts";
 
@@ -63,6 +64,8 @@ const settings = { name: fc.string(), url: fc.string(), audience: fc.string(), k
 const ruleMaps = fc.array(rules, { maxLength: 1 }).map((list) => new Map(list.map((one) => [one.pattern, one])));
 
 const text = fc.string();
+const versions = fc.array(fc.record({ id: text, sealed: text }), { maxLength: 2 });
+const namedKeys = fc.record({ name: text, tenantId: text, isDisabled: fc.boolean(), createdSec: safe, versions });
 const mappings = fc.array(fc.record({ id: text, group: text, grant: text }), { maxLength: 2 });
 const providers = fc.record({ issuer: text, clientId: text, sealedSecret: text, groupsClaim: text, scopes: text, ca: text, mappings });
 const logins = fc.record({
@@ -100,6 +103,7 @@ export const trustBooks: Arbitrary<TrustBook> = fc.record({
     .array(fc.record({ ...settings, rules: ruleMaps }), { maxLength: 1 })
     .map((list) => new Map(list.map((one) => [one.name, one]))),
   principals: ruleMaps,
+  namedKeys: fc.array(namedKeys, { maxLength: 1 }).map((list) => new Map(list.map((one) => [namedKeyPlace(one), one]))),
   tickets: fc.array(fc.tuple(hex(16), fc.oneof(tickets, identities)), { maxLength: 2 }).map((list) => new Map(list)),
   accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   sites: fc.array(fc.tuple(hex(16), fc.string()), { maxLength: 2 }).map((list) => new Map(list)),
@@ -121,6 +125,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("audit" as const), node: hex(16), after: safe, lines: fc.array(fc.string()) }),
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
   fc.record({ kind: fc.constant("addKey" as const), key: accessKeys }),
+  fc.record({ kind: fc.constant("setNamedKey" as const), key: namedKeys }),
   fc.record({ kind: fc.constant("dropKey" as const), id: fc.string() }),
   fc.record({ kind: fc.constant("setSite" as const), id: hex(16), text: fc.string() }),
   fc.record({ kind: fc.constant("setPrincipal" as const), rule: rules }),

@@ -19,6 +19,7 @@ import type { AccessKeyRecord } from "./access-key-records.ts";
 import { changeIssuer, judgeIssuer } from "./apply-issuers.ts";
 import { changeLogins, judgeLogin, unmapTenant } from "./apply-logins.ts";
 import { changeRule, denyTenant, enrolByTicket, judgeRule, judgeTicket } from "./apply-principals.ts";
+import { judgeNamedKey, rulesWithNamedKeys, setNamedKey } from "./named-keys.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
@@ -36,6 +37,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setSite" && (content.superblock()?.rulesVersion ?? 1) < rulesWithSites) return fail("NOT_SUPPORTED");
   if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
+  if (change.kind === "setNamedKey" && (content.superblock()?.rulesVersion ?? 1) < rulesWithNamedKeys) return fail("NOT_SUPPORTED");
   if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
   if (change.kind === "login" && (content.superblock()?.rulesVersion ?? 1) < rulesWithLogins) return fail("NOT_SUPPORTED");
@@ -84,6 +86,8 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return judgeLogin(book, change.step, nowSec);
     case "addKey":
       return judgeKey(book, change.key);
+    case "setNamedKey":
+      return judgeNamedKey(book.namedKeys, change.key);
     case "dropKey":
       return book.accessKeys.has(change.id) ? done : fail("NOT_FOUND");
     case "addTenant":
@@ -163,6 +167,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return changeLogins(book.people, change.step, nowSec);
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);
+    case "setNamedKey":
+      return setNamedKey(book.namedKeys, change.key);
     case "dropKey":
       return void book.accessKeys.delete(change.id);
     case "addTenant":

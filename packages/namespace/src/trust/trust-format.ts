@@ -10,6 +10,7 @@
  *                 version 7, only with issuers: | count v | issuer, count v, rule … | … |
  *                 | count v | id 16, ticket, name of its issuer | … |
  *                 version 8, only with logins, goes on as login-format.ts says
+ *                 version 9, only with named keys, goes on: | count v | named key | … |
  *     issuer      | name | url | audience | keys | url of the keys | authorities |
  *     rule        | pattern | grants | denied 1 |
  *     ticket      | principal | until v |
@@ -32,6 +33,7 @@ import { idBytes, readHex, readKey, readOptional, readTexts, writeHex, writeKey,
 import type { Issuer, IssuerSettings } from "./issuer-records.ts";
 import { isUnused, readLoginBook, readLoginStep, writeLoginBook, writeLoginStep } from "./login-format.ts";
 import { emptyLoginBook } from "./login-records.ts";
+import { namedKeyPlace, readNamedKey, writeNamedKey } from "./named-keys.ts";
 import type { PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
@@ -44,6 +46,7 @@ const siteVersion = 5;
 const kerberosVersion = 6;
 const issuerVersion = 7;
 const loginVersion = 8;
+const namedKeyVersion = 9;
 const hashBytes = 32;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
@@ -73,6 +76,7 @@ const kinds: readonly TrustChange["kind"][] = [
   "dropSubject",
   "enrolByIdentity",
   "login",
+  "setNamedKey",
 ];
 
 function readRole(reader: ByteReader): EnrolledRole {
@@ -212,6 +216,7 @@ export function emptyTrustBook(): TrustBook {
     tenants: new Map(),
     rates: new Map(),
     accessKeys: new Map(),
+    namedKeys: new Map(),
     sites: new Map(),
     principals: new Map(),
     tickets: new Map(),
@@ -221,7 +226,8 @@ export function emptyTrustBook(): TrustBook {
 }
 
 /** The oldest one that has room for all, so that earlier releases can read it. */
-function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers, people }: TrustBook): number {
+function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers, people, namedKeys }: TrustBook): number {
+  if (namedKeys.size > 0) return namedKeyVersion;
   if (!isUnused(people)) return loginVersion;
   if (issuers.size > 0 || [...tickets.values()].some(({ issuer }) => issuer !== undefined)) return issuerVersion;
   if (principals.size + tickets.size > 0) return kerberosVersion;
@@ -258,14 +264,15 @@ export function encodeTrustBook(book: TrustBook): Uint8Array {
     writeSettings(shared, issuer).list([...issuer.rules.values()], writeRule);
   }
   writeTickets(shared, ofIssuers);
-  if (version === loginVersion) writeLoginBook(shared, book.people);
+  if (version >= loginVersion) writeLoginBook(shared, book.people);
+  if (version >= namedKeyVersion) shared.list([...book.namedKeys.values()], writeNamedKey);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > loginVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > namedKeyVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
@@ -279,6 +286,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const issuers = version >= issuerVersion ? readList(reader, reader.varint(), readIssuer) : [];
   const ofIssuers = version >= issuerVersion ? readTickets(reader, readIdentityTicket) : [];
   const people = version >= loginVersion ? readLoginBook(reader) : emptyLoginBook();
+  const namedKeys = version >= namedKeyVersion ? readList(reader, reader.varint(), readNamedKey) : [];
   reader.end();
   return {
     people,
@@ -289,6 +297,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     tenants: new Map(tenants.map((one) => [one.id, one])),
     rates: new Map(rates.map((one) => [one.key, one])),
     accessKeys: new Map(accessKeys.map((one) => [one.id, one])),
+    namedKeys: new Map(namedKeys.map((one) => [namedKeyPlace(one), one])),
     sites: new Map(sites),
     principals: new Map(principals.map((one) => [one.pattern, one])),
     tickets: new Map([...tickets, ...ofIssuers]),
@@ -298,16 +307,17 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
 
 /**
  * What a new cluster takes over from this book: the tenants, the rules for principals, the issuers,
- * the login provider, and the rates that belong to no certificate. Null if that is nothing.
+ * the login provider, the named keys, and the rates that belong to no certificate.
+ * Null if that is nothing.
  */
 export function bequeathedTrust(bytes: Uint8Array): Uint8Array | null {
   const book = decodeTrustBook(bytes);
   const rates = new Map([...book.rates].filter(([key]) => !/^client:[0-9a-f]{32}$/.test(key)));
-  const { tenants, principals, issuers } = book;
+  const { tenants, principals, issuers, namedKeys } = book;
   const { provider, serial, revocations } = book.people;
   const people = { ...emptyLoginBook(), provider, serial, revocations };
-  if (tenants.size + principals.size + issuers.size + rates.size === 0 && isUnused(people)) return null;
-  return encodeTrustBook({ ...emptyTrustBook(), tenants, principals, issuers, rates, people });
+  if (tenants.size + principals.size + issuers.size + rates.size + namedKeys.size === 0 && isUnused(people)) return null;
+  return encodeTrustBook({ ...emptyTrustBook(), tenants, principals, issuers, rates, people, namedKeys });
 }
 
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {
@@ -334,6 +344,8 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return void writeHex(writer, change.id);
     case "addKey":
       return writeKey(writer, change.key);
+    case "setNamedKey":
+      return writeNamedKey(writer, change.key);
     case "dropKey":
       return void writer.utf8(change.id);
     case "setSite":
@@ -390,6 +402,8 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, id: readHex(reader, idBytes) };
     case "addKey":
       return { kind, key: readKey(reader) };
+    case "setNamedKey":
+      return { kind, key: readNamedKey(reader) };
     case "dropKey":
       return { kind, id: reader.utf8() };
     case "setSite":

@@ -8,6 +8,7 @@
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
 import type { Issuer, IssuerChange } from "./issuer-records.ts";
 import type { LoginBook, LoginStep } from "./login-records.ts";
+import type { NamedKeyChange, NamedKeyRecord } from "./named-keys.ts";
 import type { PrincipalChange, PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { SiteChange } from "./site-records.ts";
@@ -62,6 +63,8 @@ export interface TrustBook {
   readonly rates: Map<string, RateEntry>;
   /** By id. */
   readonly accessKeys: Map<string, AccessKeyRecord>;
+  /** By `namedKeyPlace`. */
+  readonly namedKeys: Map<string, NamedKeyRecord>;
   readonly sites: Map<string, string>;
   /** By pattern. */
   readonly principals: Map<string, PrincipalRule>;
@@ -99,6 +102,7 @@ export type TrustChange =
   | { readonly kind: "revoke"; readonly id: string }
   | { readonly kind: "login"; readonly step: LoginStep }
   | AccessKeyChange
+  | NamedKeyChange
   | EnrolByTicket
   | IssuerChange
   | PrincipalChange
