@@ -9,12 +9,14 @@ import { CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Ports, Replicas } from "@cfs/engine";
-import { accessKeysMax } from "@cfs/namespace";
+import { accessKeysMax, rulesWithNamedKeys } from "@cfs/namespace";
 import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
 import { accessKeyPattern, personHash, callingTenant, needsRole } from "@cfs/trust";
 import { commitTrust } from "./trust-command.ts";
 import { weakestEncryption } from "./encryption-calls.ts";
 import type { EncryptionParts } from "./encryption-calls.ts";
+import { kmsCalls, namedKeyDigests, sealedNamedKeys } from "./kms-calls.ts";
+import type { KmsCalls } from "./kms-calls.ts";
 import { tenantNamed } from "./tenant-calls.ts";
 import { shareUsedUp, tenantShares } from "../policies/tenant-realm.ts";
 
@@ -42,11 +44,15 @@ function mustFitTenant({ tenants, accessKeys }: TrustBook, id: string, { tenant 
   if (own.length >= tenantShares.keys) throw shareUsedUp(tenant, tenantShares.keys, "access keys");
 }
 
-function listFor(book: TrustBook, { version: known, knowsRules }: KeyFetchRequest): KeyFetchReply {
+function listFor(book: TrustBook, { version: known, knowsRules }: KeyFetchRequest, hasNamed: boolean): KeyFetchReply {
   const ofRules = knowsRules === true ? [...book.people.keyRules.values()].map(({ key }) => key) : [];
   const tenants = [...book.tenants.values()].map(({ id, root, bytesPerSec, opsPerSec }) => ({ id, root, bytesPerSec, opsPerSec }));
-  // A key never changes, so its id stands for it.
-  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants, ofRules.map(({ id }) => id), book.people.serial]));
+  const named = hasNamed ? [namedKeyDigests(book)] : [];
+  // An access key never changes, so its id stands for it.
+  const version = hash(
+    "sha256",
+    JSON.stringify([[...book.accessKeys.keys()], tenants, ofRules.map(({ id }) => id), book.people.serial, ...named]),
+  );
   if (version === known) return { version, keys: [], tenants: [] };
   const keys = [...book.accessKeys.values(), ...ofRules].map((one) => {
     return {
@@ -58,7 +64,7 @@ function listFor(book: TrustBook, { version: known, knowsRules }: KeyFetchReques
     };
   });
   const people = [...book.people.revocations.values()].map(({ subject, serial }) => ({ person: personHash(subject), serial }));
-  return { version, keys, tenants, revoked: { people } };
+  return { version, keys, tenants, revoked: { people }, ...(hasNamed && { named: { keys: sealedNamedKeys(book) } }) };
 }
 
 export function keyCalls({
@@ -67,12 +73,19 @@ export function keyCalls({
   clock,
   drives,
   reports,
-}: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> {
+}: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> & KmsCalls {
   const { shards } = engine;
   const creations = new Serial();
   const book = (): TrustBook => shards.first.state.trust();
   const change = (one: AccessKeyChange): Promise<unknown> => commitTrust({ shards }, clock, one, "the access keys were not changed");
+  const isUpgraded = (): boolean => (shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithNamedKeys;
   return {
+    ...kmsCalls({
+      book,
+      isUpgraded,
+      nowSec: () => clock.wallTime().sec,
+      store: (key) => commitTrust({ shards }, clock, { kind: "setNamedKey", key }, "the named key was not changed"),
+    }),
     keyCreate: async (request, context) => {
       return creations.run(async () => {
         const own = callingTenant(context);
@@ -94,7 +107,10 @@ export function keyCalls({
     keyFetch: async (request) => {
       // A coordinator that is cut off must not confirm a key that its successor has revoked.
       if (!driver.holdsLease(firstGroup)) await driver.readIndex(firstGroup);
-      return { ...listFor(book(), request), encryption: weakestEncryption({ drives, reports }) };
+      return {
+        ...listFor(book(), request, request.knowsNamedKeys === true && isUpgraded()),
+        encryption: weakestEncryption({ drives, reports }),
+      };
     },
   };
 }

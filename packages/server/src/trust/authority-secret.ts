@@ -7,13 +7,15 @@
  */
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { CfsError, readSmallFile, UsageError } from "@cfs/core";
+import { CfsError, readSmallFile, Serial, UsageError } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
 import { isGoodVoucher, openKey, sealKey } from "@cfs/trust";
 import type { SealedKey } from "@cfs/trust";
 
 const lengthMin = 8;
+/** Of two first secrets, one would be lost with all that it has sealed. */
+const choices = new Serial();
 const keyPurpose = "cfs authority";
 
 export interface SecretPlace {
@@ -45,12 +47,14 @@ export async function readSecrets(place: SecretPlace): Promise<string[]> {
 }
 
 /** For a new authority: what the operator has chosen, or a new random one at the usual place. */
-export async function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
-  const known = (await readSecrets(place)).at(-1);
-  if (known !== undefined) return known;
-  const secret = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64url");
-  await keepSecrets(place, [secret]);
-  return secret;
+export function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
+  return choices.run(async () => {
+    const known = (await readSecrets(place)).at(-1);
+    if (known !== undefined) return known;
+    const secret = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64url");
+    await keepSecrets(place, [secret]);
+    return secret;
+  });
 }
 
 /**
