@@ -3,6 +3,8 @@ import type { Clock, Logger, Random } from "@cfs/core";
 import { bucketFeatures } from "./bucket-features.ts";
 import { bucketOperations } from "./buckets/bucket-operations.ts";
 import type { Drives } from "./buckets/encryption.ts";
+import { ObjectKeys } from "./encryption/object-keys.ts";
+import type { ObjectKeysParts } from "./encryption/object-keys.ts";
 import type { Interceptor, Operation } from "./http/operation.ts";
 import { listingOperations } from "./listing/list-objects.ts";
 import { multipartOperations } from "./multipart/multipart-operations.ts";
@@ -10,7 +12,7 @@ import { objectOperations } from "./objects/object-operations.ts";
 import type { Background } from "./rules/bucket-jobs.ts";
 import { Store } from "./store/store.ts";
 
-export interface ServiceParts {
+export interface ServiceParts extends ObjectKeysParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -32,7 +34,7 @@ export interface S3Service {
 
 export function s3Service(parts: ServiceParts): S3Service {
   const owner = new AsyncDisposableStack();
-  const store = new Store();
+  const store = new Store(new ObjectKeys(parts));
   const features = owner.adopt(bucketFeatures(store, parts), (made) => made.close());
   const operations: Operation[] = [...bucketOperations(store, parts.region), ...objectOperations(store)];
   operations.push(...listingOperations(store), ...multipartOperations({ ...parts, store }), ...features.operations);

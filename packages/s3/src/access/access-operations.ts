@@ -77,7 +77,12 @@ export function accessOperations(store: Store): Operation[] {
       setting: policySetting,
       names: ["GetBucketPolicy", "PutBucketPolicy", "DeleteBucketPolicy"],
       missing: noPolicy,
-      prepare: (bucket, _policy, _request, text) => mustTakePolicy(bucket, parsePolicy(text, bucket.name)),
+      async prepare(bucket, _policy, _request, text) {
+        const policy = parsePolicy(text, bucket.name);
+        // Release 0.3.0 would refuse all requests to a bucket whose policy has such a condition.
+        if (/"s3:x-amz-server-side-encryption-/i.test(JSON.stringify(JSON.parse(text)))) await store.keys.mustBeUpgraded();
+        return mustTakePolicy(bucket, policy);
+      },
       isJson: true,
     }),
     { name: "GetBucketPolicyStatus", handle: getStatus },

@@ -13,12 +13,16 @@ import type { Caller } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
 import { encryptionAlgorithm, encryptionHeader } from "../buckets/encryption.ts";
 import type { Drives } from "../buckets/encryption.ts";
+import { customerPrefix, showEncryption, sourcePrefix } from "../encryption/encryption-headers.ts";
 import { laterSteps } from "../http/fulfilled-headers.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { routes } from "../http/routes.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { uploadIdOf } from "../multipart/upload-access.ts";
+import { findUpload } from "../multipart/uploads.ts";
 import { Setting } from "../rules/setting.ts";
 import type { Access } from "../store/hooks.ts";
+import { openObject } from "../store/open-object.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
 import { lockHeaders } from "../versions/lock-rules.ts";
@@ -138,7 +142,8 @@ export class Admission {
     if (policy === null && acl === null) return null;
     const uid = request.caller.accessKey === null ? null : request.caller.user.uid;
     const actions = actionsOf(access, request);
-    const facts = (name: ConditionKey): string | undefined => this.#fact(request, access, name);
+    const encryption = policy === null ? request.headers : await this.#encryptionHeaders(request, bucket, access);
+    const facts = (name: ConditionKey): string | undefined => this.#fact(request, access, encryption, name);
     const verdictOf = (action: string): string | null => policy && judge(policy.value, { uid, action, key: access.key, facts });
     const verdicts = actions.map(verdictOf);
     if ([...verdicts, ...alsoDeniedBy(access, request).map(verdictOf)].includes("deny"))
@@ -171,9 +176,35 @@ export class Admission {
     return author;
   }
 
+  /** Only the start of an upload chooses its encryption, so its headers count for the parts. */
+  async #encryptionHeaders(request: S3Request, bucket: Bucket, { action }: Access): Promise<S3Request["headers"]> {
+    const { operation, headers, key } = request;
+    const isLater = laterSteps.includes(operation);
+    if (isLater && action === "PutObject") {
+      const upload = await findUpload(bucket, key, uploadIdOf(request));
+      if (upload?.encryption !== undefined) return new Map(upload.encryption.asked);
+      // A client that has lost the answer completes again. Only the object is left then.
+      const isRepeated = upload === null && operation === "CompleteMultipartUpload";
+      await using made = isRepeated ? await openObject({ ...bucket, caller: superuser }, key) : null;
+      if (made?.object.encrypted) {
+        const responseHeaders: Record<string, string> = {};
+        showEncryption({ headers, responseHeaders }, made.object.encrypted.keyName);
+        return new Map(Object.entries(responseHeaders));
+      }
+    }
+    const known = new Map(headers);
+    if (isLater && this.#drives.encryption === "encrypted") known.set(encryptionHeader, encryptionAlgorithm);
+    if (action === "GetObject" && operation.includes("Copy")) {
+      known.delete(`${customerPrefix}algorithm`);
+      if (headers.has(`${sourcePrefix}algorithm`)) known.set(`${customerPrefix}algorithm`, encryptionAlgorithm);
+    }
+    return known;
+  }
+
   #fact(
-    { operation, headers, query, sourceAddress, isSecure }: S3Request,
+    { headers, query, sourceAddress, isSecure }: S3Request,
     { action, versionId }: Access,
+    encryption: S3Request["headers"],
     name: ConditionKey,
   ): string | undefined {
     switch (name) {
@@ -195,9 +226,9 @@ export class Admission {
       case "s3:x-amz-acl":
         return headers.get(aclHeader);
       case "s3:x-amz-server-side-encryption":
-        // Only the start of an upload has the header. Its parts get the encryption of the drives.
-        if (laterSteps.includes(operation) && this.#drives.encryption === "encrypted") return encryptionAlgorithm;
-        return headers.get(encryptionHeader);
+      case "s3:x-amz-server-side-encryption-aws-kms-key-id":
+      case "s3:x-amz-server-side-encryption-customer-algorithm":
+        return encryption.get(name.slice(3));
     }
   }
 }

@@ -19,6 +19,8 @@ const kindByKey = {
   "s3:versionid": "String",
   "s3:x-amz-acl": "String",
   "s3:x-amz-server-side-encryption": "String",
+  "s3:x-amz-server-side-encryption-aws-kms-key-id": "String",
+  "s3:x-amz-server-side-encryption-customer-algorithm": "String",
 } as const;
 
 export type ConditionKey = keyof typeof kindByKey;

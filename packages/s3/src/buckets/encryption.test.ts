@@ -51,18 +51,17 @@ test("a bucket keeps its setting, and has the default without one", async () => 
   expect(await rules()).toEqual([{ ApplyServerSideEncryptionByDefault, BucketKeyEnabled: false }]);
 });
 
-test("other keys than those of the drives are refused", async () => {
+test("a key that is missing or half named is never replaced by that of the drives", async () => {
   await using bed = (await start("encrypted")).bed;
   const calls = [
     bed.s3.putObject({ ...asked, Body: "x", ServerSideEncryption: "aws:kms" }),
     bed.s3.putObject({ ...asked, Body: "x", SSEKMSKeyId: "key" }),
-    bed.s3.putObject({ Bucket, Key: "k", Body: "x", SSECustomerAlgorithm: "AES256", SSECustomerKey: "k".repeat(32) }),
-    bed.s3.getObject({ Bucket, Key: "k", SSECustomerAlgorithm: "AES256" }),
+    bed.s3.putObject({ Bucket, Key: "k", Body: "x", SSECustomerAlgorithm: "AES256" }),
     setDefault(bed, { SSEAlgorithm: "aws:kms" }),
     setDefault(bed, { SSEAlgorithm: "AES256", KMSMasterKeyID: "key" }),
   ];
-  for (const result of await Promise.allSettled(calls))
-    expect(result).toMatchObject({ reason: { name: "NotImplemented", message: expect.stringContaining("Ask for AES256") as string } });
+  const [missing, invalid] = ["KMS.NotFoundException", "InvalidArgument"];
+  expect(await Promise.all(calls.map(outcome))).toEqual([missing, invalid, invalid, missing, invalid]);
   expect(await bed.get("k")).toBe("NoSuchKey");
 });
 

@@ -1,18 +1,31 @@
 /**
- * Server-side encryption, which here is the encryption of the drives with the servers' own keys.
+ * The encryption setting of a bucket, and AES256, which here is the encryption of the drives. The
+ * folder `encryption` has the objects with keys of their own.
  *
  * Invariant: an answer names AES256 only while all drives are encrypted completely. A request that
- * asks for more than that is refused before it stores a byte.
+ * asks for it at another time is refused before it stores a byte.
  */
 import { mayExecute } from "@cfs/namespace";
+import {
+  contextHeader,
+  customerPrefix,
+  encryptionAlgorithm,
+  encryptionHeader,
+  keyHeaders,
+  keyNameHeader,
+  kmsAlgorithm,
+  sourcePrefix,
+  wishOf,
+} from "../encryption/encryption-headers.ts";
+import { encryptionRoot, encryptionSetting } from "../encryption/encryption-setting.ts";
 import { laterSteps } from "../http/fulfilled-headers.ts";
 import type { Interceptor, Operation, S3Request, S3Response } from "../http/operation.ts";
 import type { OperationName } from "../http/routes.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { uploadIdOf } from "../multipart/upload-access.ts";
+import { findUpload } from "../multipart/uploads.ts";
 import { ownBucket, settingTextOf } from "../rules/setting-operations.ts";
-import { Setting } from "../rules/setting.ts";
 import type { Store } from "../store/store.ts";
-import type { XmlNode } from "../xml/xml-reader.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 
 /** Of all drives together. "unknown": one that is out of service may be plain. */
@@ -27,24 +40,12 @@ export interface Drives {
 
 export const plainDrives: Drives = { encryption: "plain", refresh: () => Promise.resolve() };
 
-export const encryptionHeader = "x-amz-server-side-encryption";
-export const encryptionAlgorithm = "AES256";
-const root = "ServerSideEncryptionConfiguration";
-const bucketKeyHeader = `${encryptionHeader}-bucket-key-enabled`;
-const ownKeyPrefixes = [`${encryptionHeader}-`, "x-amz-copy-source-server-side-encryption-"];
+export { encryptionAlgorithm, encryptionHeader };
+
+const writeHeaders = [encryptionHeader, keyNameHeader, contextHeader];
 const newObjects: readonly OperationName[] = ["PutObject", "CopyObject", "CreateMultipartUpload"];
 const writes: readonly OperationName[] = [...newObjects, ...laterSteps];
 const reads: readonly OperationName[] = ["GetObject", "HeadObject", "GetObjectAttributes"];
-
-function otherKeys(asked: string): S3Error {
-  const cure = `Ask for ${encryptionAlgorithm}, which uses the keys of the drives, or encrypt in the client.`;
-  return new S3Error("NotImplemented", `The gateway has no KMS and takes no keys from clients, so it cannot honour ${asked}. ${cure}`);
-}
-
-function mustBeOwnAlgorithm(algorithm: string): void {
-  if (algorithm.startsWith("aws:")) throw otherKeys(algorithm);
-  if (algorithm !== encryptionAlgorithm) throw new S3Error("InvalidArgument", `The only encryption method is ${encryptionAlgorithm}.`);
-}
 
 function notEncrypted(state: Exclude<DriveState, "encrypted">, otherCure: string): S3Error {
   const convert = "run `cfs admin encryption convert`";
@@ -67,41 +68,32 @@ async function mustBeEncrypted(drives: Drives, otherCure: string): Promise<void>
   if (state !== "encrypted") throw notEncrypted(state, otherCure);
 }
 
-/** A bucket key only saves calls to a KMS, and keys of clients are refused whatever it blocks. */
-function parseEncryption(node: XmlNode): typeof encryptionAlgorithm {
-  const rule = node.only("Rule").requiredChild("Rule");
-  rule.only("ApplyServerSideEncryptionByDefault", "BucketKeyEnabled", "BlockedEncryptionTypes").boolean("BucketKeyEnabled");
-  for (const { content } of rule.child("BlockedEncryptionTypes")?.only("EncryptionType").elements ?? [])
-    if (content !== "SSE-C" && content !== "NONE") throw new S3Error("MalformedXML", "A blocked EncryptionType is SSE-C or NONE.");
-  const byDefault = rule.child("ApplyServerSideEncryptionByDefault")?.only("SSEAlgorithm", "KMSMasterKeyID");
-  if (byDefault !== undefined) mustBeOwnAlgorithm(byDefault.requiredText("SSEAlgorithm"));
-  if ((byDefault?.text("KMSMasterKeyID") ?? "") !== "") throw otherKeys("KMSMasterKeyID");
-  return encryptionAlgorithm;
-}
-
-const encryptionSetting = Setting.ofXml("encryption", root, parseEncryption);
-
 export function encryptionOperations(store: Store, drives: Drives): Operation[] {
   const get = async (request: S3Request): Promise<S3Response> => {
     const bucket = await store.bucket(request.caller, request.bucket);
     await bucket.vfs.access(bucket.ino, mayExecute, bucket.caller);
     const stored = await encryptionSetting.read(bucket);
+    const answer = stored && { headers: { "content-type": "application/xml" }, body: stored.text };
+    if (answer !== null && stored?.value.algorithm !== encryptionAlgorithm) return answer;
     // A tool must not conclude from an outage that its setting is gone.
     if (drives.encryption === "unknown" && stored !== null) throw notEncrypted("unknown", "");
     if (drives.encryption !== "encrypted") {
       const message = "The bucket has no encryption, because not all drives are encrypted; `cfs admin encryption status` shows them.";
       throw new S3Error("ServerSideEncryptionConfigurationNotFoundError", message);
     }
-    if (stored !== null) return { headers: { "content-type": "application/xml" }, body: stored.text };
-    return xmlResponse(root, {
+    if (answer !== null) return answer;
+    return xmlResponse(encryptionRoot, {
       Rule: { ApplyServerSideEncryptionByDefault: { SSEAlgorithm: encryptionAlgorithm }, BucketKeyEnabled: false },
     });
   };
   const put = async (request: S3Request): Promise<S3Response> => {
     const bucket = await ownBucket(store, request);
     const text = await settingTextOf(request);
-    encryptionSetting.parse(text);
-    await mustBeEncrypted(drives, "leave the bucket without encryption");
+    const { algorithm, keyName } = encryptionSetting.parse(text);
+    if (algorithm === encryptionAlgorithm) await mustBeEncrypted(drives, `choose ${kmsAlgorithm}`);
+    else if (algorithm === kmsAlgorithm) await store.keys.newest(request.caller, keyName);
+    // Release 0.3.0 takes any setting as a demand for encrypted drives.
+    else if (drives.encryption !== "encrypted") await store.keys.mustBeUpgraded();
     await encryptionSetting.write(bucket, text);
     return {};
   };
@@ -116,35 +108,36 @@ export function encryptionOperations(store: Store, drives: Drives): Operation[] 
   ];
 }
 
-function refuseOtherKeys({ headers }: S3Request): void {
-  for (const [name, value] of headers) {
-    if (!ownKeyPrefixes.some((prefix) => name.startsWith(prefix))) continue;
-    if (name !== bucketKeyHeader || value.toLowerCase() !== "false") throw otherKeys(name);
-  }
+function checkRead({ headers }: S3Request): void {
+  const name = [encryptionHeader, keyNameHeader].find((one) => headers.has(one));
+  if (name !== undefined) throw new S3Error("InvalidArgument", `Only a write can have ${name}. Send the request without it.`);
 }
 
 export function encryptionInterceptor(store: Store, drives: Drives): Interceptor {
   const checkWrite = async (request: S3Request): Promise<void> => {
-    const algorithm = request.headers.get(encryptionHeader);
-    if (algorithm !== undefined) {
-      mustBeOwnAlgorithm(algorithm);
-      return mustBeEncrypted(drives, `send the request without ${encryptionHeader}`);
-    }
+    const wish = wishOf(request);
+    if (wish?.kind === "drives") return mustBeEncrypted(drives, `ask for ${kmsAlgorithm}, or send the request without ${encryptionHeader}`);
     // A bucket can bring its setting to a plain cluster. A server with a key writes nothing plain.
-    if (drives.encryption !== "plain") return;
-    if ((await encryptionSetting.read(await store.bucket(request.caller, request.bucket))) !== null)
+    if (wish !== null || drives.encryption !== "plain") return;
+    const bucket = await store.bucket(request.caller, request.bucket);
+    if ((await encryptionSetting.read(bucket))?.value.algorithm !== encryptionAlgorithm) return;
+    if (!laterSteps.includes(request.operation) || (await findUpload(bucket, request.key, uploadIdOf(request)))?.encryption === undefined)
       throw notEncrypted("plain", "remove the encryption that this bucket demands, with DeleteBucketEncryption");
   };
   const checked: Interceptor["intercept"] = async (request, next) => {
-    refuseOtherKeys(request);
     if (writes.includes(request.operation)) await checkWrite(request);
+    else checkRead(request);
     if (drives.encryption !== "encrypted") return next(request);
     // A slow answer sends its headers before it is complete.
     request.responseHeaders[encryptionHeader] = encryptionAlgorithm;
     return next(request);
   };
   const headers: Partial<Record<OperationName, readonly string[]>> = {};
-  for (const name of reads) headers[name] = ownKeyPrefixes;
-  for (const name of writes) headers[name] = [encryptionHeader, ...ownKeyPrefixes];
-  return { headers, intercept: (request, next) => (request.operation in headers ? checked(request, next) : next(request)) };
+  for (const name of reads) headers[name] = [encryptionHeader, keyNameHeader, ...keyHeaders(customerPrefix)];
+  for (const name of writes)
+    headers[name] = [...writeHeaders, ...keyHeaders(customerPrefix), ...(name.includes("Copy") ? keyHeaders(sourcePrefix) : [])];
+  return {
+    headers: { ...headers, ListParts: keyHeaders(customerPrefix) },
+    intercept: (request, next) => (request.operation in headers ? checked(request, next) : next(request)),
+  };
 }

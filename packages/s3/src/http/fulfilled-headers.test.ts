@@ -28,7 +28,7 @@ test.for([
   ["x-amz-website-redirect-location", "", "/other", "NotImplemented"],
   ["x-amz-object-lock-mode", "", "COMPLIANCE", "InvalidRequest"],
   ["x-amz-object-lock-legal-hold", "OFF", "ON", "InvalidRequest"],
-  ["x-amz-server-side-encryption-bucket-key-enabled", "false", "true", "NotImplemented"],
+  ["x-amz-server-side-encryption-bucket-key-enabled", "true", "twice", "NotImplemented"],
   ["x-amz-metadata-directive", "REPLACE", "COPY", "NotImplemented"],
   ["x-amz-checksum-type", "FULL_OBJECT", "COMPOSITE", "NotImplemented"],
   ["x-amz-checksum-algorithm", "SHA1", "MD4", "InvalidRequest"],

@@ -19,7 +19,8 @@ const fulfilledHeaders: readonly (readonly [name: string, Fulfilled])[] = [
   // No object is archived, so none has such a status.
   ["x-amz-optional-object-attributes", { value: /^RestoreStatus$/, operations: listings }],
   ["x-amz-storage-class", { value: /^STANDARD$/, operations: null }],
-  ["x-amz-server-side-encryption-bucket-key-enabled", { value: /^false$/i, operations: null }],
+  // A bucket key saves calls to a KMS, and the gateway makes none.
+  ["x-amz-server-side-encryption-bucket-key-enabled", { value: /^(true|false)$/i, operations: null }],
   ["x-amz-bypass-governance-retention", { value: /^false$/i, operations: null }],
   // The owner can always replace the policy.
   ["x-amz-confirm-remove-self-bucket-access", { value: /^false$/i, operations: ["PutBucketPolicy"] }],

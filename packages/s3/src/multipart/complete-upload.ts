@@ -9,6 +9,8 @@
 import { inParallel, slicesOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { inlineBytesMax } from "@cfs/namespace";
+import { PartManifests } from "../encryption/encrypted-uploads.ts";
+import { showEncryption } from "../encryption/encryption-headers.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { checksumElements, newVersionHeader } from "../objects/object-headers.ts";
@@ -62,8 +64,9 @@ async function openPart(bucket: Bucket, part: StoredObject): Promise<OpenObject>
   throw changed();
 }
 
+/** Of their files. */
 function bytesOf(parts: readonly StoredObject[]): number {
-  return parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  return parts.reduce((sum, { attributes }) => sum + attributes.sizeBytes, 0);
 }
 
 /** False if the last part is in another shard. */
@@ -80,14 +83,15 @@ async function placeTail(bucket: Bucket, file: StagedFile, parts: readonly Store
 
 async function appendParts(bucket: Bucket, file: StagedFile, parts: readonly StoredObject[]): Promise<void> {
   const last = parts.at(-1);
-  const hasTail = parts.length > 1 && last !== undefined && last.sizeBytes <= inlineBytesMax && (await placeTail(bucket, file, parts));
+  const hasTail =
+    parts.length > 1 && last !== undefined && last.attributes.sizeBytes <= inlineBytesMax && (await placeTail(bucket, file, parts));
   for (const batch of slicesOf(hasTail ? parts.slice(0, -1) : parts, filesAtOnce)) {
     await using owner = new AsyncDisposableStack();
     const opened = new Map<StoredObject, OpenObject>();
     await inParallel(batch, filesAtOnce, async (part) => {
       opened.set(part, owner.use(await openPart(bucket, part)));
     });
-    for (const part of batch) await file.appendFrom(opened.get(part) as OpenObject, 0, part.sizeBytes);
+    for (const part of batch) await file.appendFrom(opened.get(part) as OpenObject, 0, part.attributes.sizeBytes);
   }
 }
 
@@ -95,19 +99,24 @@ async function assemble(own: Bucket, request: S3Request, named: readonly NamedPa
   const conditions = writeConditionsOf(request);
   const upload = await uploadOf(own, request, "write");
   const stored = new Map<number, StoredObject>();
-  for await (const { number, object } of partsOf(own, upload, 0)) stored.set(number, object);
+  const manifests = await PartManifests.of(own, request, upload);
+  for await (const part of partsOf(own, upload, 0)) stored.set(part.number, manifests?.open(part) ?? part.object);
   const parts = chosenParts(named, stored);
   const checksum = checksumOfParts(parts, upload.checksum, request.headers);
   const freed = parts[0]?.attributes ?? { ino: upload.ino, uid: 0, gid: 0 };
   const bucket = { ...own, advance: new Advance(freed, { bytes: bytesOf([...stored.values()]), inodes: inodesAboveMax }) };
   await using file = await stage(bucket, upload.key, { beside: upload.ino });
-  await appendParts(bucket, file, parts);
+  // A folder marker has no file to keep a trailer in.
+  const isMarker = upload.key.endsWith("/") && parts.every(({ sizeBytes }) => sizeBytes === 0);
+  const encrypted = manifests === null || isMarker ? null : await manifests.placeTrailer(file, parts, checksum);
+  if (!isMarker) await appendParts(bucket, file, parts);
   const writeOrigin = (): Promise<void> => writeStored(bucket.vfs, file.ino, originName, upload.id);
   // A lock follows the name. An object that lacks its lock must not answer a repeated request.
   const mayLock = (await lockSetting.read(bucket)) !== null;
   if (!mayLock) await writeOrigin();
   const description = {
     etag: etagOfParts(parts),
+    encrypted,
     headers: upload.headers,
     metadata: upload.metadata,
     tags: upload.tags,
@@ -117,7 +126,7 @@ async function assemble(own: Bucket, request: S3Request, named: readonly NamedPa
   const later = { headers: new Map(upload.laterHeaders), responseHeaders: request.responseHeaders };
   const object = await publish(bucket, upload.key, file, description, { conditions, request: later });
   if (mayLock) await durably(bucket.vfs, writeOrigin);
-  return object;
+  return { ...object, checksum };
 }
 
 async function completed(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {
@@ -140,7 +149,8 @@ export async function completeUpload(bucket: Bucket, request: S3Request, logger:
       .catch(warnOfLeftovers(bucket, logger));
     return object;
   };
-  const { etag, checksum, versionId } = await bucket.store.doubleCounts.during(completeAndEnd());
+  const { etag, checksum, versionId, encrypted } = await bucket.store.doubleCounts.during(completeAndEnd());
+  if (encrypted !== null) showEncryption(request, encrypted.keyName);
   const result = {
     Location: request.url(),
     Bucket: request.bucket,

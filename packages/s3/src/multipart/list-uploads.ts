@@ -5,6 +5,7 @@
  * ones.
  */
 import { mayExecute, mayRead } from "@cfs/namespace";
+import { PartManifests } from "../encryption/encrypted-uploads.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { bytesOfText, rollUp } from "../listing/key-walk.ts";
 import { countIn, listQueryOf, ownerOf, takePage } from "../listing/list-query.ts";
@@ -87,6 +88,7 @@ export async function listParts(bucket: Bucket, request: S3Request): Promise<S3R
   const query = listQueryOf(request, "max-parts");
   const after = countIn(request, "part-number-marker", 0);
   const upload = await uploadOf(bucket, request, "manage");
+  const manifests = await PartManifests.of(bucket, request, upload);
   const { items, isTruncated } = await takePage(partsOf(bucket, upload, after), query.countMax);
   return xmlResponse("ListPartsResult", {
     Bucket: request.bucket,
@@ -103,7 +105,7 @@ export async function listParts(bucket: Bucket, request: S3Request): Promise<S3R
       LastModified: dateOf(object.modified),
       ETag: `"${object.etag}"`,
       Size: object.sizeBytes,
-      ...checksumXml(object.checksum),
+      ...checksumXml((manifests?.open({ number, object }) ?? object).checksum),
     })),
   });
 }

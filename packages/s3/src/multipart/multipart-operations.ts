@@ -1,5 +1,9 @@
 /** The operations of multipart uploads, and the handlers of the short ones. */
 import type { Clock, Logger, Random } from "@cfs/core";
+import { contentOf } from "../encryption/content.ts";
+import { keyOfUpload, uploadEncryptionOf } from "../encryption/encrypted-uploads.ts";
+import { sourcePrefix } from "../encryption/encryption-headers.ts";
+import { fill, keyOfNew, pourFrom } from "../encryption/fill.ts";
 import { checksumHeader } from "../http/checksums.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -35,8 +39,10 @@ async function create(bucket: Bucket, request: S3Request, parts: MultipartParts)
   const laterHeaders = [...headers].filter(([name]) => laterHeader.test(name));
   const record = { key, uid: bucket.caller.uid, ...labelsOf(request), tags: tagsOfHeader(request), checksum, laterHeaders };
   const place = await placeOfKey(bucket, key);
+  const objectKey = await keyOfNew(bucket, request);
+  const encrypted = objectKey && { encryption: uploadEncryptionOf(objectKey, request) };
   await sweepUploads(bucket, parts.clock).catch(warnOfLeftovers(bucket, parts.logger));
-  const id = await createUpload(bucket, place, record, parts);
+  const id = await createUpload(bucket, place, { ...record, ...encrypted }, parts);
   return xmlResponse(
     "InitiateMultipartUploadResult",
     { Bucket: request.bucket, Key: key, UploadId: id },
@@ -51,19 +57,26 @@ async function uploadPart(bucket: Bucket, request: S3Request): Promise<S3Respons
   const algorithm = upload.checksum?.algorithm ?? body.algorithm;
   if ((body.algorithm ?? algorithm) !== algorithm)
     throw new S3Error("InvalidRequest", `The upload began with the checksum algorithm ${algorithm}, and this part has ${body.algorithm}.`);
-  const { etag, checksum } = await storePart(bucket, upload, number, (file) => body.pour((bytes) => file.append(bytes), algorithm));
+  const key = await keyOfUpload(bucket, request, upload);
+  const { etag, checksum } = await storePart(bucket, upload, number, (file) =>
+    fill(bucket, file, key, (sink) => body.pour(sink, algorithm), number),
+  );
   return { headers: { etag: `"${etag}"`, ...(checksum && { [checksumHeader(checksum.algorithm)]: checksum.value }) } };
 }
 
-/** The part shares the extents of its source. They are read only for the MD5 and the checksum. */
+/** Without encryption the part shares the extents of its source, and reads them only for sums. */
 async function copyPart(bucket: Bucket, request: S3Request): Promise<S3Response> {
   const number = partNumberOf(request);
   const upload = await uploadOf(bucket, request, "write");
   await using source = await openCopySource(bucket.store, request);
+  const [key, content] = [await keyOfUpload(bucket, request, upload), await contentOf(bucket.store, request, source, sourcePrefix)];
+  const algorithm = upload.checksum?.algorithm ?? null;
   const range = copiedRangeOf(request.headers.get(rangeHeader), source.object.sizeBytes);
   if (range.lengthBytes > bodyBytesMax) throw new S3Error("InvalidRequest", `A part has at most 5 GiB. Give a shorter ${rangeHeader}.`);
   const { etag, checksum, modified } = await storePart(bucket, upload, number, async (file) => {
-    const sums = await sumsOf(source, range, upload.checksum?.algorithm ?? null, request);
+    if (key !== null || source.object.encrypted !== null)
+      return fill(bucket, file, key, pourFrom(content, range, algorithm, request), number);
+    const sums = await sumsOf(content, range, algorithm, request);
     await file.appendFrom(source, range.offsetBytes, range.lengthBytes);
     return sums;
   });

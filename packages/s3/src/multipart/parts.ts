@@ -5,15 +5,15 @@
  * would not let it be linked there. It belongs to the user, so it counts in the quotas of the user
  * and of the bucket.
  */
-import { createHash } from "node:crypto";
 import type { Name } from "@cfs/core";
-import { startChecksum } from "../http/checksums.ts";
-import type { Checksum, ChecksumAlgorithm } from "../http/checksums.ts";
+import type { Content } from "../encryption/content.ts";
+import { pourFrom } from "../encryption/fill.ts";
+import type { Filled } from "../encryption/fill.ts";
+import type { ChecksumAlgorithm } from "../http/checksums.ts";
 import type { S3Request } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { invalidParameter } from "../listing/list-query.ts";
 import type { ByteRange } from "../objects/byte-range.ts";
-import type { OpenObject } from "../store/open-object.ts";
 import { stageIn } from "../store/staged-file.ts";
 import type { StagedFile } from "../store/staged-file.ts";
 import type { Bucket } from "../store/store.ts";
@@ -28,12 +28,6 @@ export const partNumberMax = 10_000;
 export interface StoredPart {
   readonly number: number;
   readonly object: StoredObject;
-}
-
-export interface PartSums {
-  /** In hexadecimal. */
-  readonly md5: string;
-  readonly checksum: Checksum | null;
 }
 
 export function partNumberOf({ query }: Pick<S3Request, "query">): number {
@@ -64,7 +58,7 @@ export async function storePart(
   bucket: Bucket,
   upload: Upload,
   number: number,
-  fill: (file: StagedFile) => Promise<PartSums>,
+  fill: (file: StagedFile) => Promise<Filled>,
 ): Promise<StoredObject> {
   const unlessEnded = <Result>(work: Promise<Result>): Promise<Result> =>
     work.catch((reason: unknown) => {
@@ -73,10 +67,10 @@ export async function storePart(
   const inside: Bucket = { ...bucket, caller: { ...bucket.caller, groups: null } };
   const create = async (): Promise<StagedFile> => stageIn(inside, (await bucket.vfs.getAttributes(upload.ino, false)).attributes);
   await using file = await unlessEnded(create());
-  const { md5, checksum } = await fill(file);
-  const part = await file.seal({ etag: md5, checksum, headers: [], metadata: [] });
+  const filled = await fill(file);
+  const part = await file.seal({ ...filled, headers: [], metadata: [] });
   await unlessEnded(file.linkAs(upload.ino, nameOfPart(number)));
-  return part;
+  return { ...part, checksum: filled.checksum };
 }
 
 /** From `x-amz-copy-source-range`, which unlike Range must lie inside the source. */
@@ -90,24 +84,11 @@ export function copiedRangeOf(text: string | undefined, sizeBytes: number): Byte
 }
 
 /** Reads the range, unless it is a whole object whose sums are known. */
-export async function sumsOf(
-  source: OpenObject,
-  range: ByteRange,
-  algorithm: ChecksumAlgorithm | null,
-  request: S3Request,
-): Promise<PartSums> {
+export async function sumsOf(source: Content, range: ByteRange, algorithm: ChecksumAlgorithm | null, request: S3Request): Promise<Filled> {
   const { etag, checksum, sizeBytes } = source.object;
   const isKnown = range.lengthBytes === sizeBytes && /^[0-9a-f]{32}$/.test(etag);
-  if (isKnown && algorithm === null) return { md5: etag, checksum: null };
-  if (isKnown && checksum?.algorithm === algorithm) return { md5: etag, checksum };
-  const [md5, running] = [createHash("md5"), algorithm && startChecksum(algorithm)];
-  for await (const piece of source.pieces(range.offsetBytes, range.lengthBytes)) {
-    for (const bytes of piece.parts) {
-      md5.update(bytes);
-      running?.update(bytes);
-    }
-    piece.release();
-    if (request.isAbandoned()) throw new S3Error("RequestTimeout", "The client has closed the connection.");
-  }
-  return { md5: md5.digest("hex"), checksum: algorithm && running && { algorithm, value: running.digest().toString("base64") } };
+  if (isKnown && algorithm === null) return { etag, checksum: null };
+  if (isKnown && checksum?.algorithm === algorithm) return { etag, checksum };
+  const sums = await pourFrom(source, range, algorithm, request)(() => undefined);
+  return { etag: sums.md5, checksum: sums.checksum };
 }

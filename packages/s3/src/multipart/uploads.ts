@@ -21,7 +21,7 @@ import { findHidden, makeHidden, privateDirectory } from "../store/hidden.ts";
 import type { Bucket } from "../store/store.ts";
 import { recordName } from "../store/stored-object.ts";
 import { despiteRaces, findEntry, hasCode, isGone, superuser } from "../store/walk.ts";
-import { damaged, decodeStored, storedBytes, storedName, writeStored } from "../store/xattrs.ts";
+import { damaged, decodeStored, encryptedVersion, storedBytes, storedName, writeStored } from "../store/xattrs.ts";
 import { isUploadRecord } from "./upload-record.ts";
 import type { UploadRecord } from "./upload-record.ts";
 
@@ -148,7 +148,7 @@ export function createUpload(
     const name = (endedMark + id) as Name;
     const { ino } = (await vfs.makeNode(parent, name, { ...privateDirectory, beside: place.ino }, superuser)).attributes;
     vfs.forget(ino, 1);
-    await writeStored(vfs, ino, uploadName, record);
+    await writeStored(vfs, ino, uploadName, record, record.encryption && encryptedVersion);
     await vfs.rename(parent, name, parent, id as Name, 0, superuser);
     return id;
   };
@@ -156,7 +156,7 @@ export function createUpload(
 }
 
 function recordOf(bytes: Uint8Array | null): UploadRecord | null {
-  const record = bytes && decodeStored(bytes);
+  const record = bytes && decodeStored(bytes, encryptedVersion);
   return isUploadRecord(record) ? record : null;
 }
 

@@ -1,11 +1,17 @@
-/** CopyObject. The copy shares the extents of its source, so its size hardly matters. */
+/** CopyObject. Unless one side is encrypted, the copy shares the extents of its source. */
+import { contentOf } from "../encryption/content.ts";
+import type { Content } from "../encryption/content.ts";
+import type { ObjectKey } from "../encryption/encrypted-file.ts";
+import { customerPrefix, encryptionHeader, sourcePrefix } from "../encryption/encryption-headers.ts";
+import { fill, keyOfNew, pourFrom } from "../encryption/fill.ts";
 import { parseAlgorithm, startChecksum } from "../http/checksums.ts";
 import type { Checksum } from "../http/checksums.ts";
+import { bodyBytesMax } from "../http/limits.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { pathOfKey } from "../store/key-paths.ts";
 import type { OpenObject } from "../store/open-object.ts";
-import { publish } from "../store/publish.ts";
+import { folderHasBytes, publish } from "../store/publish.ts";
 import { Advance, inodesAboveMax } from "../store/quota-advance.ts";
 import { stage } from "../store/staged-file.ts";
 import type { Bucket, Store } from "../store/store.ts";
@@ -45,15 +51,20 @@ async function newChecksum({ headers }: S3Request, source: OpenObject): Promise<
   return { algorithm, value: running.digest().toString("base64") };
 }
 
-/** The copy keeps the parts of its source, so its ETag and checksum stay true. */
-async function descriptionOf(request: S3Request, source: OpenObject): Promise<Description> {
-  const { object } = source;
+async function labelsOfCopy(request: S3Request, object: StoredObject): Promise<Omit<Description, "etag">> {
   const { vfs } = request.caller;
   const { headers, metadata } = replaces(request, metadataDirective) ? labelsOf(request) : object;
   const tags = replaces(request, taggingDirective) ? tagsOfHeader(request) : await readTags(vfs, object.attributes.ino);
-  const parts = await readParts(vfs, object);
+  return { headers, metadata, tags };
+}
+
+/** The copy keeps the parts of its source, so its ETag and checksum stay true. */
+async function descriptionOf(request: S3Request, source: OpenObject): Promise<Description> {
+  const { object } = source;
+  const labels = await labelsOfCopy(request, object);
+  const parts = await readParts(request.caller.vfs, object);
   const checksum = await newChecksum(request, source);
-  const kept = { headers, metadata, tags, etag: object.isIntact ? object.etag : null };
+  const kept = { ...labels, etag: object.isIntact ? object.etag : null };
   if (checksum === null) return { ...kept, checksum: object.checksum, parts };
   return { ...kept, checksum, parts: parts.map(({ sizeBytes }) => ({ sizeBytes, checksum: null })) };
 }
@@ -67,7 +78,11 @@ function checkAnnotationDirective({ headers }: S3Request): void {
 function mustChangeSomething(request: S3Request): void {
   const { bucket, key, versionId } = copySourceOf(request);
   if (bucket !== request.bucket || key !== request.key || versionId !== null || replaces(request, metadataDirective)) return;
-  if (![algorithmHeader, "x-amz-storage-class", "x-amz-server-side-encryption"].some((name) => request.headers.has(name)))
+  if (
+    ![algorithmHeader, "x-amz-storage-class", encryptionHeader, `${customerPrefix}key`, `${sourcePrefix}key`].some((name) =>
+      request.headers.has(name),
+    )
+  )
     throw new S3Error("InvalidRequest", `A copy of an object onto itself must change it. Set ${metadataDirective} to REPLACE.`);
 }
 
@@ -83,13 +98,35 @@ async function advanceOf(bucket: Bucket, key: string): Promise<Advance | undefin
   return isKept ? undefined : new Advance(old, { bytes: old.allocatedBytes, inodes: inodesAboveMax });
 }
 
+/** The copy gets a key of its own, or none. So it is written as a PUT is, in one part. */
+async function rewrite(bucket: Bucket, request: S3Request, source: Content, key: ObjectKey | null): Promise<StoredObject> {
+  const { sizeBytes, checksum } = source.object;
+  if (sizeBytes > bodyBytesMax) throw new S3Error("InvalidRequest", "A copy with encryption has at most 5 GiB. Copy it in parts.");
+  if (sizeBytes > 0 && request.key.endsWith("/")) throw folderHasBytes();
+  const wanted = request.headers.get(algorithmHeader);
+  const algorithm = wanted === undefined ? (checksum?.algorithm ?? null) : parseAlgorithm(wanted);
+  const labels = await labelsOfCopy(request, source.object);
+  await using staged = await stage(bucket, request.key);
+  const filled = await fill(bucket, staged, key, pourFrom(source, { offsetBytes: 0, lengthBytes: sizeBytes }, algorithm, request));
+  const object = await publish(bucket, request.key, staged, { ...labels, ...filled }, { conditions: writeConditionsOf(request), request });
+  return { ...object, checksum: filled.checksum };
+}
+
+function answerOf(object: StoredObject): S3Response {
+  const result = { LastModified: dateOf(object.modified), ETag: `"${object.etag}"`, ...checksumElements(object.checksum) };
+  return xmlResponse("CopyObjectResult", result, newVersionHeader(object));
+}
+
 async function copy(store: Store, request: S3Request): Promise<S3Response> {
   const own = await store.bucket(request.caller, request.bucket);
   const conditions = writeConditionsOf(request);
   mustBeStandardClass(request);
   checkAnnotationDirective(request);
-  mustChangeSomething(request);
+  const key = await keyOfNew(own, request);
+  if (key === null) mustChangeSomething(request);
   await using source = await openCopySource(store, request);
+  const content = await contentOf(store, request, source, sourcePrefix);
+  if (key !== null || source.object.encrypted !== null) return answerOf(await rewrite(own, request, content, key));
   const bucket = { ...own, advance: await advanceOf(own, request.key) };
   const share = async (): Promise<StoredObject> => {
     await using staged = await stage(bucket, request.key, { beside: source.object.attributes.ino });
@@ -99,9 +136,7 @@ async function copy(store: Store, request: S3Request): Promise<S3Response> {
     await source.close();
     return await publish(bucket, request.key, staged, description, { conditions, request });
   };
-  const object = await (bucket.advance === undefined ? share() : store.doubleCounts.during(share()));
-  const result = { LastModified: dateOf(object.modified), ETag: `"${object.etag}"`, ...checksumElements(object.checksum) };
-  return xmlResponse("CopyObjectResult", result, newVersionHeader(object));
+  return answerOf(await (bucket.advance === undefined ? share() : store.doubleCounts.during(share())));
 }
 
 export function copyObject(store: Store): Operation {

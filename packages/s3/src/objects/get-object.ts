@@ -1,4 +1,6 @@
 /** GetObject and HeadObject. Headers and bytes come from one open file. */
+import { contentOf } from "../encryption/content.ts";
+import type { Content } from "../encryption/content.ts";
 import type { Checksum } from "../http/checksums.ts";
 import type { Operation, S3Request, S3Response, StreamedBody } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
@@ -7,7 +9,6 @@ import type { OpenObject } from "../store/open-object.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { isHeaderValue, keptHeaders } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
-import { readParts } from "../store/stored-parts.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { rangeOf } from "./byte-range.ts";
 import type { ByteRange } from "./byte-range.ts";
@@ -26,11 +27,12 @@ interface Selection {
   readonly partCount?: number;
 }
 
-async function selectPart({ vfs }: Bucket, object: StoredObject, number: number): Promise<Selection> {
+async function selectPart(content: Content, number: number): Promise<Selection> {
+  const { object } = content;
   const { sizeBytes, checksum } = object;
   if (object.partCount === 0 && number === 1)
     return { range: sizeBytes === 0 ? null : { offsetBytes: 0, lengthBytes: sizeBytes }, checksum };
-  const parts = await readParts(vfs, object);
+  const parts = await content.parts();
   const part = parts[number - 1];
   if (part === undefined) throw new S3Error("InvalidPartNumber", `The object has only ${Math.max(1, parts.length)} parts.`);
   return {
@@ -40,10 +42,11 @@ async function selectPart({ vfs }: Bucket, object: StoredObject, number: number)
   };
 }
 
-function select(bucket: Bucket, { query, headers }: S3Request, object: StoredObject): Selection | Promise<Selection> {
+function select({ query, headers }: S3Request, content: Content): Selection | Promise<Selection> {
+  const { object } = content;
   const partNumber = query.get("partNumber");
   if (partNumber !== undefined && headers.has("range")) throw new S3Error("InvalidRequest", "Give a range or a part number, not both.");
-  if (partNumber !== undefined) return selectPart(bucket, object, partNumberOf({ query }));
+  if (partNumber !== undefined) return selectPart(content, partNumberOf({ query }));
   const ifRange = headers.get("if-range");
   const isSame = ifRange === undefined || [`"${object.etag}"`, object.etag].includes(ifRange) || secondsOf(ifRange) === object.modified.sec;
   const range = isSame ? rangeOf(headers.get("range"), object.sizeBytes) : null;
@@ -66,11 +69,11 @@ function labelHeadersOf({ query, caller }: S3Request, object: StoredObject): Hea
   return headers;
 }
 
-function bodyOf(open: OpenObject, { offsetBytes, lengthBytes }: ByteRange): StreamedBody {
+function bodyOf(open: OpenObject, content: Content, { offsetBytes, lengthBytes }: ByteRange): StreamedBody {
   return {
     sizeBytes: lengthBytes,
     async send(write) {
-      for await (const piece of open.pieces(offsetBytes, lengthBytes)) {
+      for await (const piece of content.pieces(offsetBytes, lengthBytes)) {
         // The memory goes back to its pool when the socket has taken the last part.
         let userCount = 1;
         const release = (): void => void (--userCount === 0 && piece.release());
@@ -89,12 +92,13 @@ function bodyOf(open: OpenObject, { offsetBytes, lengthBytes }: ByteRange): Stre
 }
 
 async function respond(bucket: Bucket, request: S3Request, open: OpenObject): Promise<S3Response> {
-  const { object } = open;
+  const content = await contentOf(bucket.store, request, open);
+  const { object } = content;
   const labels = labelHeadersOf(request, object);
   const identity = { etag: `"${object.etag}"`, "last-modified": dateOf(object.modified).toUTCString() };
   if (!isWanted(request, object))
     return { status: 304, headers: { ...identity, "cache-control": labels["cache-control"], expires: labels["expires"] } };
-  const { range, checksum, partCount } = await select(bucket, request, object);
+  const { range, checksum, partCount } = await select(request, content);
   const tagCount = (await readTags(bucket.vfs, object.attributes.ino)).length;
   const headers: Headers = { ...labels, ...identity, "accept-ranges": "bytes", "x-amz-mp-parts-count": partCount?.toString() };
   if (tagCount > 0) headers["x-amz-tagging-count"] = String(tagCount);
@@ -104,7 +108,7 @@ async function respond(bucket: Bucket, request: S3Request, open: OpenObject): Pr
   const isPartial = range !== null && range.lengthBytes > 0;
   if (isPartial) headers["content-range"] = `bytes ${sent.offsetBytes}-${sent.offsetBytes + sent.lengthBytes - 1}/${object.sizeBytes}`;
   const status = isPartial ? 206 : 200;
-  if (request.method !== "HEAD") return { status, headers, body: bodyOf(open, sent) };
+  if (request.method !== "HEAD") return { status, headers, body: bodyOf(open, content, sent) };
   return { status, headers: { ...headers, "content-length": String(sent.lengthBytes) } };
 }
 

@@ -1,9 +1,9 @@
 /** GetObjectAttributes. */
+import { contentOf } from "../encryption/content.ts";
+import type { Content } from "../encryption/content.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import type { Store } from "../store/store.ts";
-import type { StoredObject } from "../store/stored-object.ts";
-import { readParts } from "../store/stored-parts.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import type { XmlContent } from "../xml/xml-writer.ts";
 import { checksumElements, dateOf, versionHeader } from "./object-headers.ts";
@@ -21,9 +21,10 @@ function countOf({ headers }: S3Request, name: string, usual: number): number {
   return Number(text);
 }
 
-async function partsOf(request: S3Request, object: StoredObject): Promise<XmlContent> {
+async function partsOf(request: S3Request, content: Content): Promise<XmlContent> {
+  const { object } = content;
   const [marker, countMax] = [countOf(request, markerHeader, 0), Math.min(pagePartsMax, countOf(request, partsHeader, pagePartsMax))];
-  const page = (await readParts(request.caller.vfs, object)).slice(marker, marker + countMax);
+  const page = (await content.parts()).slice(marker, marker + countMax);
   const algorithm = object.checksum?.algorithm;
   return {
     PartsCount: object.partCount,
@@ -45,14 +46,15 @@ async function get(store: Store, request: S3Request): Promise<S3Response> {
     throw new S3Error("InvalidArgument", `${listHeader} must list some of ${attributeNames.join(", ")}.`);
   const bucket = await store.bucket(request.caller, request.bucket);
   await using open = await store.hooks.open(bucket, request.key, request.query.get("versionId") ?? null);
-  const { object } = open;
+  const opened = await contentOf(store, request, open);
+  const { object } = opened;
   if (!isWanted(request, object)) return { status: 304, headers: { etag: `"${object.etag}"` } };
   const { checksum } = object;
   const all: XmlContent = {
     ETag: object.etag,
     // Here AWS shows a composite checksum without the number of parts.
     Checksum: checksum && { ...checksumElements(checksum), [`Checksum${checksum.algorithm}`]: checksum.value.split("-")[0] },
-    ObjectParts: wanted.includes("ObjectParts") && object.partCount > 0 ? await partsOf(request, object) : null,
+    ObjectParts: wanted.includes("ObjectParts") && object.partCount > 0 ? await partsOf(request, opened) : null,
     StorageClass: "STANDARD",
     ObjectSize: object.sizeBytes,
   };

@@ -16,8 +16,10 @@ export interface SummedRange extends ByteRange {
 }
 
 /** Downloads pay for it, so it is the cheapest one with 64 bits. */
+export const rangeSumAlgorithm = "CRC64NVME";
+
 export function startRangeSum(): RunningChecksum {
-  return startChecksum("CRC64NVME");
+  return startChecksum(rangeSumAlgorithm);
 }
 
 export async function sumOfRange(file: OpenHandle, range: ByteRange, running: RunningChecksum = startRangeSum()): Promise<Buffer> {
@@ -28,10 +30,12 @@ export async function sumOfRange(file: OpenHandle, range: ByteRange, running: Ru
   return running.digest();
 }
 
-/** Whether the file begins with the bytes that the ETag of its upload describes. */
+/** Whether the file begins with the bytes that the record of its upload describes. */
 export async function hasUploadedBytes(file: OpenHandle, object: StoredObject): Promise<boolean> {
-  const { uploaded, sizeBytes } = object;
+  const { uploaded, sizeBytes, encrypted, attributes } = object;
   if (uploaded === null) return false;
+  if (encrypted !== null)
+    return (await sumOfRange(file, { offsetBytes: 0, lengthBytes: attributes.sizeBytes })).toString("base64") === encrypted.sum;
   const md5Of = (offsetBytes: number, lengthBytes: number): Promise<Buffer> =>
     sumOfRange(file, { offsetBytes, lengthBytes }, createHash("md5"));
   if (uploaded.partCount === 0) return (await md5Of(0, sizeBytes)).toString("hex") === uploaded.etag;

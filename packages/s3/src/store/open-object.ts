@@ -51,7 +51,9 @@ export class OpenObject {
     return this.object.isIntact && this.object.uploaded !== null;
   }
 
-  /** The range lies inside the object. Release each piece. */
+  /**
+   * The bytes of the file, also if they are encrypted. The range lies inside. Release each piece.
+   */
   async *pieces(offsetBytes: number, lengthBytes: number): AsyncGenerator<ReadResult> {
     const whole = { offsetBytes, lengthBytes };
     const endBytes = offsetBytes + lengthBytes;
@@ -91,7 +93,7 @@ export class OpenObject {
   async #hasGrown(): Promise<boolean> {
     const { attributes } = await this.#file.vfs.getAttributes(this.object.attributes.ino, false);
     if (isSameContent(attributes, this.object.attributes)) return false;
-    if (attributes.sizeBytes > this.object.sizeBytes) return true;
+    if (attributes.sizeBytes > this.object.attributes.sizeBytes) return true;
     throw changedMeanwhile();
   }
 

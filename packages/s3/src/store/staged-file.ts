@@ -115,8 +115,13 @@ export class StagedFile {
    * the servers reject a write while a quota is far above its limit, as an advance can leave it.
    */
   async placeTail(source: OpenObject, offsetBytes: number): Promise<void> {
-    const { sizeBytes } = source.object;
+    const { sizeBytes } = source.object.attributes;
     if (sizeBytes > 0 && (await this.#share(source, 0, offsetBytes, sizeBytes)) < sizeBytes) throw changedMeanwhile();
+  }
+
+  /** As `placeTail`, for bytes from memory. */
+  async placeBytes(bytes: Uint8Array, offsetBytes: number): Promise<void> {
+    await this.#bucket.vfs.write(this.handle, offsetBytes, bytes, plainWrite);
   }
 
   async #share(source: OpenObject, offsetBytes: number, toOffsetBytes: number, lengthBytes: number): Promise<number> {
@@ -138,7 +143,7 @@ export class StagedFile {
     const record = encodeRecord(description, attributes.sizeBytes, mtime, versionId);
     await vfs.setXattr(this.ino, recordName, record, 0, false, superuser);
     if (description.tags?.length) await writeStored(vfs, this.ino, "tags", description.tags);
-    if (description.parts?.length) await writeParts(vfs, this.ino, description.parts);
+    if (description.parts?.length && !description.encrypted) await writeParts(vfs, this.ino, description.parts);
     // A full server rejects writes that the vfs has accepted, and would still apply the rename
     // behind them. It never rejects inline data for that reason, so a small PUT syncs only once.
     if (attributes.sizeBytes > inlineBytesMax || this.#hasShared) await vfs.sync(this.handle, false);

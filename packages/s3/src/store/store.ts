@@ -4,9 +4,11 @@
  * The store caches nothing. The vfs does that under leases, so gateways and mounts agree at once.
  * No function in this folder keeps a lookup of the vfs: an inode may be gone at any `await`.
  */
+import { assert } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Attributes, CachedVfs, Caller, DurableScope } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
+import type { ObjectKeys } from "../encryption/object-keys.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { noSuchBucket } from "./directories.ts";
 import { durably } from "./durably.ts";
@@ -57,6 +59,17 @@ export class Store {
   readonly comparisons: Map<string, Promise<StoredObject>> = new Map();
   /** How many changes of each key are under way. It has one entry for a request at most. */
   readonly #changing: Map<string, { count: number; readonly scope: DurableScope }> = new Map();
+  readonly #keys: ObjectKeys | undefined;
+
+  /** Without `keys` it serves no request for the content of an object. */
+  constructor(keys?: ObjectKeys) {
+    this.#keys = keys;
+  }
+
+  get keys(): ObjectKeys {
+    assert(this.#keys !== undefined, "a store that serves content has keys");
+    return this.#keys;
+  }
 
   async bucket({ vfs, root, user, tenant }: S3Caller, name: string): Promise<Bucket> {
     const attributes = isBucketName(name) ? await findEntry(vfs, root, name as Name, user) : null;

@@ -3,14 +3,14 @@
  * `trusted.cfs.s3.object`. A directory with a record is a folder marker.
  *
  * Invariant: nothing describes bytes that the file no longer has. ETag, checksum and parts count
- * only while it has the size and the mtime that the record names. Version id, metadata and
- * Content-Encoding also count after a `touch`, once the bytes were compared (touched-files.ts).
+ * only while it has the size and the mtime that the record names. Version id, metadata, encryption
+ * and Content-Encoding also count after a `touch`, once the bytes were compared (touched-files.ts).
  */
 import { hash } from "node:crypto";
 import type { Attributes, Time, Vfs } from "@cfs/vfs";
 import { checksumAlgorithms } from "../http/checksums.ts";
 import type { Checksum } from "../http/checksums.ts";
-import { decodeStored, encodeStored, storedBytes, storedName } from "./xattrs.ts";
+import { decodeStored, encodeStored, encryptedVersion, storedBytes, storedName, storedVersion } from "./xattrs.ts";
 
 export type Pairs = readonly (readonly [name: string, value: string])[];
 
@@ -28,7 +28,23 @@ export interface Labels {
   readonly metadata: Pairs;
 }
 
+/** What is known of an encrypted object or part without its key. */
+export interface Encrypted {
+  /** Of the content. The file is longer. */
+  readonly sizeBytes: number;
+  /** Null for the key of a client. */
+  readonly keyName: string | null;
+  /** The CRC of the file in base64, which tells a `touch` from an edit. */
+  readonly sum: string;
+  /** Of an object: the SHA-256 of its trailer in base64. */
+  readonly trailerHash?: string;
+  /** Of a part, which has no trailer: its sealed manifest. */
+  readonly manifest?: string;
+}
+
 export interface Description extends Labels {
+  /** With it, checksum and parts are in the sealed manifest, and no attribute gets them. */
+  readonly encrypted?: Encrypted | null;
   /** Without quotes. With null the ETag is that of a file from a mount. */
   readonly etag: string | null;
   /** The value of a composite checksum ends with a dash and the number of parts. */
@@ -40,6 +56,10 @@ export interface Description extends Labels {
 
 export interface StoredObject extends Labels {
   readonly attributes: Attributes;
+  readonly encrypted: Encrypted | null;
+  /** Its upload was encrypted, whatever the file holds now. */
+  readonly wasEncrypted: boolean;
+  /** As a client sees it. */
   readonly sizeBytes: number;
   readonly modified: Time;
   /** Without quotes. */
@@ -71,12 +91,15 @@ interface ObjectRecord extends Labels {
   readonly version: string | null;
   /** A later mtime at which the file had the same bytes. False once it had other ones. */
   readonly compared?: readonly [sec: number, nsec: number] | false;
+  readonly encrypted?: Encrypted;
+  /** Of an encrypted file: an mtime at which it had other bytes. It may get the right ones back. */
+  readonly differed?: readonly [sec: number, nsec: number];
 }
 
 export const recordName: string = storedName("object");
 
 export function encodeRecord(description: Description, sizeBytes: number, mtime: Time, version: string | null): Uint8Array {
-  const { etag, headers, metadata, checksum = null, parts = [] } = description;
+  const { etag, headers, metadata, checksum = null, parts = [], encrypted = null } = description;
   const record: ObjectRecord = {
     size: sizeBytes,
     mtime: [mtime.sec, mtime.nsec],
@@ -87,12 +110,16 @@ export function encodeRecord(description: Description, sizeBytes: number, mtime:
     headers,
     metadata,
   };
-  return encodeStored(record);
+  return encrypted === null ? encodeStored(record) : encodeStored({ ...record, checksum: null, parts: 0, encrypted }, encryptedVersion);
 }
 
-/** `sameAt`: the mtime at which the file had the uploaded bytes. Null if it had other ones. */
-export function withVerdict(record: Uint8Array, sameAt: Time | null): Uint8Array {
-  return encodeStored({ ...(decodeStored(record) as object), compared: sameAt === null ? false : [sameAt.sec, sameAt.nsec] });
+/** `isSame`: whether the file had the uploaded bytes at this mtime. */
+export function withVerdict(record: Uint8Array, { sec, nsec }: Time, isSame: boolean): Uint8Array {
+  const other = record[0] === storedVersion ? { compared: false } : { differed: [sec, nsec] };
+  return encodeStored(
+    { ...(decodeStored(record, encryptedVersion) as object), ...(isSame ? { compared: [sec, nsec] } : other) },
+    record[0],
+  );
 }
 
 export function arePairs(value: unknown): value is Pairs {
@@ -120,11 +147,19 @@ export function isHeaderName(name: string): boolean {
   return /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name);
 }
 
-function isRecord(value: unknown): value is ObjectRecord {
+function isEncrypted(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
-  const { size, mtime, etag, checksum, parts, version, headers, metadata } = value as ObjectRecord;
+  const { sizeBytes, keyName, sum, trailerHash = "", manifest = "" } = value as Encrypted;
+  const areTexts = [keyName === null ? "" : keyName, sum, trailerHash, manifest].every(isHeaderValue);
+  return Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 && areTexts && /^[A-Za-z0-9+/]{11}=$/.test(sum);
+}
+
+function isRecord(value: unknown, format: number | undefined): value is ObjectRecord {
+  if (typeof value !== "object" || value === null) return false;
+  const { size, mtime, etag, checksum, parts, version, headers, metadata, encrypted } = value as ObjectRecord;
   const isSmall = (number: number): boolean => Number.isSafeInteger(number) && Math.abs(number) < 2 ** 40;
   return (
+    (format === encryptedVersion ? isEncrypted(encrypted) : encrypted === undefined) &&
     Number.isSafeInteger(size) &&
     Array.isArray(mtime) &&
     mtime.length === 2 &&
@@ -148,31 +183,34 @@ function isAt(stored: unknown, { sec, nsec }: Time): boolean {
   return Array.isArray(stored) && stored[0] === sec && stored[1] === nsec;
 }
 
-function uploadedOf({ etag, parts }: ObjectRecord): StoredObject["uploaded"] {
-  return etag !== null && (parts > 0 || !etag.includes("-")) ? { etag, partCount: parts } : null;
+function uploadedOf({ etag, parts, encrypted }: ObjectRecord): StoredObject["uploaded"] {
+  return etag !== null && (parts > 0 || encrypted !== undefined || !etag.includes("-")) ? { etag, partCount: parts } : null;
 }
 
 function isEncoding([name]: Pairs[number]): boolean {
   return name === "content-encoding";
 }
 
-function saysMoreOfBytes({ version, metadata, headers }: ObjectRecord): boolean {
-  return version !== null || metadata.length > 0 || headers.some(isEncoding);
+function saysMoreOfBytes({ version, metadata, headers, encrypted }: ObjectRecord): boolean {
+  return encrypted !== undefined || version !== null || metadata.length > 0 || headers.some(isEncoding);
 }
 
 /** `bytes`: the value of the attribute `recordName`. */
 export function objectOf(attributes: Attributes, bytes: Uint8Array | null): StoredObject {
-  const decoded = bytes === null ? null : decodeStored(bytes);
-  const record = isRecord(decoded) ? decoded : null;
+  const decoded = bytes === null ? null : decodeStored(bytes, encryptedVersion);
+  const record = isRecord(decoded, bytes?.[0]) ? decoded : null;
   const isFolder = attributes.kind === "directory";
   const { mtime } = attributes;
-  const mayBeSame = record?.size === attributes.sizeBytes && record.compared !== false;
+  const mayBeSame = record?.size === attributes.sizeBytes && record.compared !== false && !isAt(record.differed, mtime);
   const intact = isFolder || (mayBeSame && isAt(record.mtime, mtime)) ? record : null;
   const same = intact ?? (mayBeSame && isAt(record.compared, mtime) ? record : null);
   const uploaded = mayBeSame && !isFolder ? uploadedOf(record) : null;
+  const encrypted = mayBeSame && !isFolder ? (record.encrypted ?? null) : null;
   return {
     attributes,
-    sizeBytes: isFolder ? 0 : attributes.sizeBytes,
+    encrypted,
+    wasEncrypted: !isFolder && record?.encrypted !== undefined,
+    sizeBytes: isFolder ? 0 : (encrypted ?? attributes).sizeBytes,
     modified: intact === null ? mtime : { sec: intact.mtime[0], nsec: intact.mtime[1] },
     etag: intact?.etag ?? etagOfFile(attributes),
     checksum: intact?.checksum ?? null,

@@ -23,7 +23,7 @@ async function compare({ store, vfs }: Bucket, object: StoredObject): Promise<St
     const bytes = await storedBytes(vfs, ino, "object");
     const isSettled = isSameContent((await vfs.getAttributes(ino, false)).attributes, attributes);
     if (bytes === null || (isSame && !isSettled)) return object;
-    const record = withVerdict(bytes, isSame ? attributes.mtime : null);
+    const record = withVerdict(bytes, attributes.mtime, isSame);
     try {
       await vfs.setXattr(ino, recordName, record, 0, false, superuser);
     } catch (reason) {

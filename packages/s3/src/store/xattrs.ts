@@ -3,6 +3,8 @@
  * Only root may set those, so no user of a mount can forge one.
  *
  * Format: | version 1 | JSON in UTF-8 |
+ * Only the records of encrypted objects and uploads have version 2. So a gateway of release 0.3.0
+ * refuses them, and does not send ciphertext as content or add a plain part.
  */
 import type { InodeNumber } from "@cfs/core";
 import type { Vfs } from "@cfs/vfs";
@@ -12,6 +14,7 @@ import type { Bucket } from "./store.ts";
 import { hasCode, superuser } from "./walk.ts";
 
 export const storedVersion = 1;
+export const encryptedVersion = 2;
 
 export function storedName(name: string): string {
   return `trusted.cfs.s3.${name}`;
@@ -24,13 +27,13 @@ export function damaged(name: string): S3Error {
   );
 }
 
-export function encodeStored(value: unknown): Uint8Array {
-  return Buffer.from(String.fromCharCode(storedVersion) + JSON.stringify(value));
+export function encodeStored(value: unknown, version: number = storedVersion): Uint8Array {
+  return Buffer.from(String.fromCharCode(version) + JSON.stringify(value));
 }
 
 /** Undefined if the bytes are damaged. */
-export function decodeStored(bytes: Uint8Array): unknown {
-  if (bytes[0] !== storedVersion) return undefined;
+export function decodeStored(bytes: Uint8Array, newest: number = storedVersion): unknown {
+  if (bytes[0] !== storedVersion && bytes[0] !== newest) return undefined;
   try {
     return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset + 1, bytes.length - 1).toString());
   } catch {
@@ -58,10 +61,10 @@ export async function readStored(vfs: Vfs, ino: InodeNumber, name: string): Prom
 }
 
 /** Null removes it. It checks no permission, and does not wait for the server. */
-export async function writeStored(vfs: Vfs, ino: InodeNumber, name: string, value: unknown): Promise<void> {
+export async function writeStored(vfs: Vfs, ino: InodeNumber, name: string, value: unknown, version?: number): Promise<void> {
   try {
     if (value === null) await vfs.removeXattr(ino, storedName(name), superuser);
-    else await vfs.setXattr(ino, storedName(name), encodeStored(value), 0, false, superuser);
+    else await vfs.setXattr(ino, storedName(name), encodeStored(value, version), 0, false, superuser);
   } catch (reason) {
     if (!hasCode(reason, "NO_DATA")) throw reason;
   }

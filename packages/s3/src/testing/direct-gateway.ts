@@ -3,11 +3,12 @@
  * machine's clock or uses a socket, so one seed decides a whole run.
  */
 import { hash } from "node:crypto";
-import { type InodeNumber, type Name, rootInode, silentLogger } from "@cfs/core";
+import { type InodeNumber, type Name, rootInode, silentLogger, systemRandom } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { MemoryRemote, MemoryServer } from "@cfs/testkit";
 import { type Attributes, CachedVfs, namesIn, type NewNode } from "@cfs/vfs";
 import { bucketOperations } from "../buckets/bucket-operations.ts";
+import { ObjectKeys } from "../encryption/object-keys.ts";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import type { RequestBody } from "../http/request-body.ts";
 import { type OperationName, routes } from "../http/routes.ts";
@@ -75,7 +76,7 @@ export function turn(): Promise<void> {
 export class DirectGateway {
   readonly remote: MemoryRemote;
   readonly vfs: CachedVfs;
-  readonly store: Store = new Store();
+  readonly store: Store = new Store(new ObjectKeys({ random: systemRandom() }));
   readonly clock: ManualClock;
   readonly #operations: readonly Operation[] = [...objectOperations(this.store), ...bucketOperations(this.store, "us-east-1")];
 

@@ -95,7 +95,7 @@ export function sendWire(port: number, { method, url, headers, body }: WireReque
       response.toArray().then((pieces: Buffer[]) => {
         const whole = Buffer.concat(pieces);
         const text = whole.toString();
-        const code = /^<\?xml.*\n<Error><Code>(\w+)</.exec(text)?.[1] ?? null;
+        const code = /^<\?xml.*\n<Error><Code>([\w.]+)</.exec(text)?.[1] ?? null;
         resolve({ status: response.statusCode ?? 0, headers: response.headers, body: whole, text, code });
         sent.destroy();
       }, reject);

@@ -13,19 +13,20 @@ export async function cloneObject(bucket: Bucket, ino: InodeNumber, directory: I
   const { vfs } = bucket;
   await using source = await openInode({ ...bucket, caller: superuser }, ino);
   const { object } = source;
-  const { uid, gid, mode, mtime } = object.attributes;
+  const { uid, gid, mode, mtime, sizeBytes } = object.attributes;
   const { attributes } = await vfs.getAttributes(directory, false);
   const clone = await stageIn({ ...bucket, caller: { ...superuser, uid, gid } }, attributes, { beside: ino });
   try {
-    await clone.appendFrom(source, 0, object.sizeBytes);
+    await clone.appendFrom(source, 0, sizeBytes);
     // The directory's default ACL must not open the clone to more users than the source.
     for (const name of await vfs.listXattr(clone.ino, superuser)) await vfs.removeXattr(clone.ino, name, superuser);
     await vfs.setAttributes(clone.ino, { gid, mode: mode & 0o777, mtime }, superuser);
     for (const name of await vfs.listXattr(ino, superuser))
       await vfs.setXattr(clone.ino, name, await vfs.getXattr(ino, name), 0, false, superuser);
     // The ETag of a file without a record comes from its inode, so the clone needs one.
-    const record = encodeRecord({ ...object, parts: await readParts(vfs, object) }, object.sizeBytes, mtime, object.versionId);
-    await vfs.setXattr(clone.ino, recordName, record, 0, false, superuser);
+    const record = encodeRecord({ ...object, parts: await readParts(vfs, object) }, sizeBytes, mtime, object.versionId);
+    // But only the old record tells that an edited file is no plain object.
+    if (object.encrypted !== null || !object.wasEncrypted) await vfs.setXattr(clone.ino, recordName, record, 0, false, superuser);
     await vfs.sync(clone.handle, false);
     return clone;
   } catch (reason) {
