@@ -9,15 +9,11 @@ import type { Pairs } from "../store/stored-object.ts";
 import { findEntry, hasCode } from "../store/walk.ts";
 import { writeStored } from "../store/xattrs.ts";
 import { parseXmlBytes } from "../xml/xml-reader.ts";
+import { isNewBucketName } from "./bucket-name.ts";
 
-const newBucket: NewNode = { kind: "directory", mode: 0o777, umask: 0o077, rdev: 0, target: null };
+export const newBucket: NewNode = { kind: "directory", mode: 0o777, umask: 0o077, rdev: 0, target: null };
 /** The largest tags fit. */
 const configurationBytesMax = 128 << 10;
-
-/** The rules of AWS, which make the name usable in a host name. */
-function isNewName(name: string): boolean {
-  return /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(name) && !/\.\.|\.-|-\./.test(name) && !/^\d+(?:\.\d+){3}$/.test(name);
-}
 
 function tagsOfConfiguration(bytes: Buffer): Pairs {
   if (bytes.length === 0) return [];
@@ -29,7 +25,7 @@ function tagsOfConfiguration(bytes: Buffer): Pairs {
 export async function createBucket({ bucket: name, body, caller }: S3Request): Promise<S3Response> {
   const { vfs, root, user } = caller;
   const fields = { BucketName: name };
-  if (!isNewName(name)) {
+  if (!isNewBucketName(name)) {
     const rule = "A bucket name has 3 to 63 lower-case letters, digits, dashes and dots, and is no IP address.";
     throw new S3Error("InvalidBucketName", `${rule} A letter or digit stands at both ends and beside each dot.`, { fields });
   }

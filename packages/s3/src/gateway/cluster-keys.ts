@@ -26,7 +26,7 @@ export class ClusterKeys implements KeySource {
   async fetch(version: string): Promise<KeyFetchReply> {
     const { signal } = this.#closing;
     this.#client ??= await this.#ways.openCalls(signal, this.#turn);
-    return this.#client.call(adminService.keyFetch, { version, knowsRules: true }, { timeoutMs, signal });
+    return this.#client.call(adminService.keyFetch, { version, knowsRules: true, knowsNamedKeys: true }, { timeoutMs, signal });
   }
 
   async turn(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * The access keys, as a gateway knows them. It asks the cluster every second, and at once for a key
- * that it does not know. Each answer also says whether the drives are encrypted.
+ * that it does not know. Each answer also has the named keys, and the encryption of the drives.
  *
  * Invariant: each answer comes from a list that the cluster has confirmed in a call that began at
  * most `validMs` ago. So a revoked key stops in that time, also on a gateway that is cut off.
@@ -10,6 +10,7 @@ import { CfsError, isDefect, pause, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { Drives, DriveState } from "../buckets/encryption.ts";
+import type { NamedKey, NamedKeys } from "../encryption/object-keys.ts";
 
 export interface KeySource {
   /** Rejects within a few seconds if the server does not answer. */
@@ -24,6 +25,8 @@ export interface KeyListParts {
   /** It must go on while the process stands still. */
   readonly clock: Pick<Clock, "after" | "monotonicMs">;
   readonly logger: Logger;
+  /** A key that only this gateway has. */
+  readonly firstKey?: GatewayKey | undefined;
 }
 
 const intervalMs = 1_000;
@@ -35,12 +38,13 @@ const gapMs = 100;
 /** After each server has failed to open a secret, the gateway asks for it so rarely. */
 const lockedAgainMs = 60_000;
 
-export class KeyList implements Drives {
+export class KeyList implements Drives, NamedKeys {
   readonly #parts: KeyListParts;
   readonly #rounds: Periodic;
   #keys: ReadonlyMap<string, GatewayKey> = new Map();
   #tenants: ReadonlyMap<string, GatewayTenant> = new Map();
   #serialByPerson: ReadonlyMap<string, number> = new Map();
+  #namedKeys: readonly NamedKey[] | null = null;
   #version = "";
   #encryption: DriveState = "unknown";
   /** When the last call began, and the last one that was answered. */
@@ -66,7 +70,7 @@ export class KeyList implements Drives {
     return [...this.#keys.values()].filter(({ isOfRule }) => isOfRule !== true).length;
   }
 
-  /** Keys whose secret no server has opened. */
+  /** Access keys and named keys whose secret no server has opened. */
   get lockedCount(): number {
     return this.#locked.count;
   }
@@ -77,6 +81,10 @@ export class KeyList implements Drives {
 
   get tenants(): ReadonlyMap<string, GatewayTenant> {
     return this.#tenants;
+  }
+
+  get namedKeys(): readonly NamedKey[] | null {
+    return this.#namedKeys;
   }
 
   get encryption(): DriveState {
@@ -159,18 +167,36 @@ export class KeyList implements Drives {
     else if (this.#encryption !== "encrypted") this.#encryption = "unknown";
   }
 
-  #take({ version, keys, tenants, revoked }: KeyFetchReply): void {
-    const { source, clock, logger } = this.#parts;
+  /** Returns the names of those that lack a secret. */
+  #takeNamed(named: KeyFetchReply["named"]): string[] {
+    const opened = (this.#namedKeys ?? []).flatMap(({ versions }) => versions).filter(({ secret }) => secret !== "");
+    const known = new Map(opened.map(({ id, secret }) => [id, secret]));
+    const keys = named?.keys.map((key) => ({
+      ...key,
+      versions: key.versions.map(({ id, secret }) => ({ id, secret: key.isDisabled ? "" : secret || (known.get(id) ?? "") })),
+    }));
+    this.#namedKeys = keys ?? null;
+    return (keys ?? []).filter((key) => !key.isDisabled && key.versions.some(({ secret }) => secret === "")).map(({ name }) => name);
+  }
+
+  #take({ version, keys, tenants, revoked, named }: KeyFetchReply): void {
+    const { source, clock, logger, firstKey } = this.#parts;
     // A key never changes, and this server may lack a secret that another one has opened.
     const kept = keys.map((next) => {
       const old = this.#keys.get(next.key.accessKey);
       return old !== undefined && old.secretKey !== "" ? old : next;
     });
+    if (firstKey !== undefined) kept.push(firstKey);
     const locked = kept.filter(({ secretKey }) => secretKey === "").map(({ key }) => key.accessKey);
+    locked.push(...this.#takeNamed(named));
     const turnsLeft = version === this.#version ? this.#locked.turnsLeft - 1 : source.serverCount - 1;
     if (locked.length > 0 && turnsLeft === 0) {
-      const next = "give the servers the authority.secret that has sealed them, or revoke them";
-      logger.warn("no server opens the secrets of some access keys", { count: locked.length, keys: locked.slice(0, 10).join(" "), next });
+      const next = "give the servers the authority.secret that has sealed them; or revoke access keys, and import named keys again";
+      logger.warn("no server opens the secrets of some access keys or named keys", {
+        count: locked.length,
+        keys: locked.slice(0, 10).join(" "),
+        next,
+      });
     }
     this.#locked = { count: locked.length, turnsLeft, againMs: clock.monotonicMs() + lockedAgainMs };
     this.#keys = new Map(kept.map((one) => [one.key.accessKey, one]));

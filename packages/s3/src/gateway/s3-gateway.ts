@@ -14,15 +14,19 @@ import {
 } from "@cfs/core";
 import type { Address, Clock, InodeNumber, Logger, ServerAddress } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
+import { CipherCounts } from "../encryption/object-keys.ts";
 import { S3Server } from "../http/s3-server.ts";
 import type { Answer } from "../http/s3-server.ts";
 import { s3Service } from "../operations.ts";
 import type { Root } from "../rules/bucket-jobs.ts";
 import { BucketRoots } from "./bucket-roots.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
+import { firstKeyOf, makeFirstBucket } from "./first-use.ts";
+import type { FirstUse } from "./first-use.ts";
 import { addGatewayMetrics, countAnswer } from "./gateway-metrics.ts";
 import { KeyAccess } from "./key-access.ts";
 import { KeyList } from "./key-list.ts";
+import type { KeyListParts } from "./key-list.ts";
 import { KeyTrade } from "./key-trade.ts";
 import { TenantRates } from "./tenant-rates.ts";
 import { readTlsFiles } from "./tls-files.ts";
@@ -48,6 +52,7 @@ export interface S3GatewayConfig {
   readonly webhooksPath: string | null;
   /** A stop waits so long for the requests that are under way. */
   readonly graceMs: number;
+  readonly first?: FirstUse;
 }
 
 export interface S3Gateway extends AsyncDisposable {
@@ -57,7 +62,7 @@ export interface S3Gateway extends AsyncDisposable {
 const certificateLookMs = 60_000;
 
 export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): Promise<S3Gateway> {
-  const { listen, region, domains } = config;
+  const { listen, region, domains, first } = config;
   const tls = config.tls === null ? null : readTlsFiles(config.tls);
   await using owner = new AsyncDisposableStack();
   const metrics = await serveMetrics(owner, config, logger);
@@ -67,15 +72,19 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   const connected = await connect(owner, config, logger);
   const { vfs, remote } = connected;
   const parts = { clock: remote.time.bounded(owner.use(new SteadyClock(machineClock))), random: systemRandom(), logger };
-  const keys = await openKeys(owner, connected, machineClock, logger);
+  const keys = await openKeys(owner, connected, { clock: machineClock, logger, firstKey: first && firstKeyOf(first) });
   const roots = new BucketRoots(vfs, config.root);
-  await roots.below(vfs.root);
+  const root = await roots.below(vfs.root);
+  if (first !== undefined) await makeFirstBucket(vfs, root, first, logger);
   await vfs.whenDurable();
   const rates = vfs.root === rootInode ? new TenantRates(machineClock) : null;
   const access = new KeyAccess({ keys, roots, rates, vfs, clock: machineClock, checkLeases: () => remote.checkLeases() });
   const tokens = new KeyTrade({ ...parts, keys, ways: connected.ways });
   const background = { roots: () => allRoots(connected, roots, keys), webhooks: targets && { targets, feed: remote } };
-  const service = owner.adopt(s3Service({ ...parts, region, background, drives: keys }), (opened) => opened.close());
+  const cipherCounts = new CipherCounts();
+  const service = owner.adopt(s3Service({ ...parts, region, background, drives: keys, kms: keys, cipherCounts }), (opened) =>
+    opened.close(),
+  );
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
   const server = await S3Server.listen(
     { ...parts, ...counting, keys: access, tokens, service: { ...service, interceptors: [access, ...service.interceptors] } },
@@ -86,7 +95,7 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   owner.defer(() => server.close(config.graceMs));
   if (config.tls !== null && tls !== null) followCertificate(owner, { ...parts, server }, config.tls, tls);
   if (metrics !== null) {
-    addGatewayMetrics(metrics, { server, keys, rates });
+    addGatewayMetrics(metrics, { server, keys, rates, cipherCounts });
     addSessionMetrics(metrics.set, () => [connected]);
   }
   const running = owner.move();
@@ -125,9 +134,9 @@ async function connect(
   });
 }
 
-async function openKeys(owner: AsyncDisposableStack, { ways }: ConnectedVfs, clock: Clock, logger: Logger): Promise<KeyList> {
+async function openKeys(owner: AsyncDisposableStack, { ways }: ConnectedVfs, parts: Omit<KeyListParts, "source">): Promise<KeyList> {
   const source = new ClusterKeys(ways);
-  const keys = new KeyList({ source, clock, logger });
+  const keys = new KeyList({ ...parts, source });
   owner.defer(async () => void (await Promise.all([keys.close(), source.close()])));
   await keys.start().catch((cause: unknown) => {
     const { code, text, details } = CfsError.from(cause);
