@@ -62,7 +62,7 @@ function addManifest(layout: string, order: Order): object {
       User: `${imageUser}:${imageUser}`,
       Env: ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", `HOME=${imageHome}`],
       Entrypoint: ["cfs"],
-      ExposedPorts: { "9400/tcp": {}, "9400/udp": {} },
+      ExposedPorts: { "9000/tcp": {}, "9400/tcp": {}, "9400/udp": {} },
       Labels: Object.fromEntries(labels.map(([name, value]) => [`org.opencontainers.image.${name}`, value])),
     },
     rootfs: { type: "layers", diff_ids: layers.map(({ id }) => id) },

@@ -7,17 +7,11 @@ import { httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Address } from "../input/parse.ts";
-import { parseListen, parseSharePath, parseStopTimeout } from "../nfs/values.ts";
+import { parseSharePath, parseStopTimeout } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
+import { defaultS3Listen, parseS3Listen } from "../s3/hosted-options.ts";
 import type { S3Flags } from "../s3/serve.ts";
 import { newCommand } from "./command.ts";
-
-const defaultListen: Address = { host: "127.0.0.1", port: 9000 };
-
-function parseS3Listen(text: string): Address {
-  const { host, port } = parseListen(text, defaultListen.port);
-  return { host: host ?? defaultListen.host, port };
-}
 
 function parseDomain(text: string): string {
   if (text.length <= 253 && /^[a-z0-9-]+(?:\.[a-z0-9-]+)*$/i.test(text)) return text.toLowerCase();
@@ -52,7 +46,7 @@ export function s3GatewayCommand(ui: Ui): Command {
     .option("--stop-timeout <duration>", "how long a stop waits for requests and servers (default: 30s)", flag(parseStopTimeout))
     .addOption(logLevelOption());
   return withCacheFlags(command).action(
-    async ({ listen = defaultListen, ...flags }: Omit<S3Flags, "listen"> & { readonly listen?: Address }) => {
+    async ({ listen = defaultS3Listen, ...flags }: Omit<S3Flags, "listen"> & { readonly listen?: Address }) => {
       if ((flags.tlsCert === undefined) !== (flags.tlsKey === undefined)) throw new UsageError("HTTPS needs both --tls-cert and --tls-key");
       const { serve } = await import("../s3/serve.ts");
       await serve(await chosenServer(command, ui), { ...flags, listen }, ui);

@@ -51,7 +51,10 @@ import {
 import { tokenText } from "../input/token-input.ts";
 import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { withTransportFlags } from "../input/transport-flags.ts";
+import { parseMetrics } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
+import { checkHosted, HostedGateway } from "../s3/hosted-gateway.ts";
+import { type HostedOptions, hostedOptions, parseHostedListen } from "../s3/hosted-options.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { configuredInstances } from "../setup/config-files.ts";
@@ -91,13 +94,18 @@ function isHeldByEnvironment(): boolean {
   }
 }
 
-export interface ServerStartFlags extends BucketFlags, Omit<ServerFile, "labels"> {
+export interface ServerStartFlags extends BucketFlags, Omit<ServerFile, "labels" | "s3"> {
   readonly s3?: string;
   readonly acceptOldDrives?: true;
   readonly label?: readonly string[];
   readonly config?: string;
   readonly create?: boolean;
   readonly thenStop?: true;
+}
+
+/** Of `start` and `init`, where `--s3` is the bucket of a tier or the address of a gateway. */
+interface FlagsWithS3 extends Omit<ServerStartFlags, "s3"> {
+  readonly s3?: readonly (string | Address)[];
 }
 
 export interface ServerJoinFlags extends ServerStartFlags {
@@ -126,11 +134,19 @@ const listenDefault: Address = { host: "127.0.0.1", port: defaultPort };
 /** Of a cluster, which answers nobody without a certificate. */
 const clusterDefault: Address = { host: "0.0.0.0", port: defaultPort };
 
+async function fileOf({ config }: Pick<ServerStartFlags, "config">): Promise<ServerFile> {
+  return config === undefined ? {} : (await import("../input/server-file.ts")).readServerFile(config);
+}
+
 /**
  * What the flags and the file say together; throws UsageError where that is nothing to start with.
  */
-export async function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "start" = "start"): Promise<ServerOptions> {
-  const file = flags.config === undefined ? {} : (await import("../input/server-file.ts")).readServerFile(flags.config);
+export async function serverOptions(
+  flags: ServerStartFlags,
+  kind: "init" | "join" | "start" = "start",
+  read?: ServerFile,
+): Promise<ServerOptions> {
+  const file = read ?? (await fileOf(flags));
   const inFile = (text: string): string => pathInFile(flags.config ?? "", text);
   const data = flags.data ?? file.data?.map(inFile) ?? [];
   if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
@@ -188,12 +204,12 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
  * Resolves when the server stopped by itself or by a signal; rejects with what it could not go on
  * from.
  */
-async function untilEnded(server: RunningServer, signal: AbortSignal): Promise<void> {
+async function untilEnded(server: RunningServer, gateway: HostedGateway | null, signal: AbortSignal): Promise<void> {
   const stop = Promise.withResolvers<void>();
   // Timers of a server do not keep the process alive, and the last thing that closing waits for may
   // be one.
   const alive = setInterval(() => undefined, 60_000);
-  const onAbort = (): void => void server.close().then(stop.resolve, stop.reject);
+  const onAbort = (): void => void (gateway?.drain().then(() => server.close()) ?? server.close()).then(stop.resolve, stop.reject);
   signal.addEventListener("abort", onAbort, { once: true });
   if (signal.aborted) onAbort();
   try {
@@ -229,6 +245,7 @@ export function sizeThreadPool(): void {
 
 interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
   readonly keyFile?: string;
+  readonly hosted?: HostedOptions | null;
   /** Gets the number of the server in its cluster. */
   readonly onRunning?: (node: number) => void;
 }
@@ -236,11 +253,12 @@ interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
 export async function runServerStart(
   options: ServerOptions,
   ui: Ui,
-  { keyFile = "", thenStop, onRunning }: StartExtras = {},
+  { keyFile = "", thenStop, hosted = null, onRunning }: StartExtras = {},
 ): Promise<void> {
   mustBeOutsideCfs(options.data);
   mustBeFinished(options.data);
   sizeThreadPool();
+  if (hosted !== null) await checkHosted(hosted, options);
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");
   const log = new StartLog((line) => ui.stderr.write(line));
@@ -257,16 +275,31 @@ export async function runServerStart(
   // At once, because a server may be killed at any moment, and then its next start would compile
   // everything again.
   flushCompileCache();
+  await using gateway = hosted && new HostedGateway(hosted, { ...options, listen: server.address }, (line) => ui.stderr.write(line));
+  if (gateway !== null) await Promise.race([gateway.whenTried(ui.signal), Promise.allSettled([server.ended])]);
   const address = formatAddress(server.address);
   const http = server.httpAddress === null ? null : formatAddress(server.httpAddress);
   const { count: driveCount, missing: missingDrives } = server.drives;
   const { node, tokens } = server;
-  const shown = { address, http, pid: process.pid, node, data: options.data, driveCount, missingDrives };
+  const shown = {
+    address,
+    http,
+    pid: process.pid,
+    node,
+    data: options.data,
+    driveCount,
+    missingDrives,
+    ...(gateway && { s3: gateway.url }),
+  };
   ui.result({ ...shown, ...tokens, ...(server.hasNewTier ? { keyFile } : {}) }, () => {
     const missing = missingDrives.length === 0 ? "" : `, ${missingDrives.length} missing (${missingDrives.join(", ")})`;
     const metrics = http === null ? "" : `; metrics on http://${http}/metrics`;
     const what = node === 1 ? "cfs serves" : `node ${node} of a cluster runs`;
     ui.print(`${what} on ${address} with ${driveCount} drive${driveCount === 1 ? "" : "s"}${missing}${metrics}`);
+    if (gateway !== null)
+      ui.print(gateway.keyCount === null ? `S3 will be at ${gateway.url}; its gateway does not run yet` : `S3 is at ${gateway.url}`);
+    if (gateway?.keyCount === 0)
+      ui.note("S3 clients need a key: set CFS_S3_ACCESS_KEY and CFS_S3_SECRET_KEY, or see: cfs admin key create --help");
     if (server.hasNewTier) ui.printLines(keyAdvice(keyFile));
     if (tokens === null) return;
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
@@ -277,7 +310,7 @@ export async function runServerStart(
   });
   notifyReady(ui);
   onRunning?.(node);
-  await untilEnded(server, thenStop === true ? AbortSignal.abort() : ui.signal);
+  await untilEnded(server, gateway, thenStop === true ? AbortSignal.abort() : ui.signal);
   endStopped();
 }
 
@@ -350,22 +383,41 @@ function withThenStop(command: Command): Command {
   return command.option("--then-stop", "stop as soon as the server runs, so that a service manager can take over");
 }
 
-function withTier(command: Command): Command {
-  return withBucketFlags(
-    command.option("--s3 <url>", "give the file system an S3 tier, if it has none: s3://BUCKET/PREFIX", flag(parseBucket)),
+function withS3(command: Command): Command {
+  command
+    .option(
+      "--s3 <address|url>",
+      "HOST:PORT serves the S3 API there, with a first key and bucket from CFS_S3_ACCESS_KEY, CFS_S3_SECRET_KEY and CFS_S3_BUCKET; s3://BUCKET/PREFIX gives the file system an S3 tier, if it has none; repeat it for both",
+      repeatedFlag((text) => (/^\s*s3:\//i.test(text) ? parseBucket(text) : parseHostedListen(text))),
+    )
+    .option("--s3-tls-cert <file>", "serve the S3 API by HTTPS, with this chain of certificates (PEM)", flag(parsePath))
+    .option("--s3-tls-key <file>", "its private key (PEM)", flag(parsePath))
+    .option("--s3-http <address>", "the address for /metrics of the S3 API (default: off)", flag(parseMetrics));
+  return withBucketFlags(command);
+}
+
+function hostedOf(flags: FlagsWithS3, file: ServerFile): HostedOptions | null {
+  const pathOf = (name: "s3TlsCert" | "s3TlsKey"): string | undefined =>
+    flags[name] === undefined ? file[name] && resolve(flags.config ?? "", "..", file[name]) : resolve(flags[name]);
+  const listen = flags.s3?.findLast((one) => typeof one !== "string") ?? file.s3;
+  return hostedOptions(
+    listen,
+    { s3TlsCert: pathOf("s3TlsCert"), s3TlsKey: pathOf("s3TlsKey"), s3Http: flags.s3Http ?? file.s3Http },
+    process.env,
   );
 }
 
-async function runWithTier(flags: ServerStartFlags, kind: "init" | "start", ui: Ui): Promise<void> {
-  const { s3: url, s3Endpoint: endpoint = "" } = flags;
+async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Promise<void> {
+  const { s3, ...flags } = given;
+  const url = s3?.findLast((one) => typeof one === "string");
   if (url === undefined && (flags.s3Endpoint ?? flags.keyFile) !== undefined)
-    throw new UsageError("--s3-endpoint and --key-file need --s3");
-  if (url === undefined) return runServerStart(await serverOptions(flags, kind), ui, flags);
+    throw new UsageError("--s3-endpoint and --key-file need --s3 s3://BUCKET/PREFIX");
+  const file = await fileOf(flags);
+  const [options, hosted] = [await serverOptions(flags, kind, file), flags.thenStop === true ? null : hostedOf(given, file)];
+  if (url === undefined) return runServerStart(options, ui, { ...flags, hosted });
   const keyFile = keyFileOf(url, flags);
-  return runServerStart({ ...(await serverOptions(flags, kind)), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, {
-    ...flags,
-    keyFile,
-  });
+  const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile) };
+  return runServerStart({ ...options, tier }, ui, { ...flags, keyFile, hosted });
 }
 
 function initCommand(ui: Ui): Command {
@@ -378,9 +430,7 @@ function initCommand(ui: Ui): Command {
       ["cfs server init --data /srv/d1 --advertise nas.example.org:9400", "the name by which other machines know this one"],
     ],
   });
-  return withThenStop(withTier(withShards(withServerFlags(command)))).action(async (flags: ServerStartFlags) =>
-    runWithTier(flags, "init", ui),
-  );
+  return withThenStop(withS3(withShards(withServerFlags(command)))).action(async (flags: FlagsWithS3) => runWithS3(flags, "init", ui));
 }
 
 function joinCommand(ui: Ui): Command {
@@ -413,11 +463,12 @@ function startCommand(ui: Ui): Command {
       ["cfs server start --data /srv/d1 --data /srv/d2", "two drives; for mounts from other machines see: cfs server init --help"],
       ["cfs server start --data /srv/d1 --drive-key-file /etc/cfs/drive.key", "encrypted; this prints a key: openssl rand -hex 32"],
       ["cfs server start --data /srv/d1 --seed 10.0.5.1:9400", "all servers have new addresses, and this is one of them"],
+      ["cfs server start --data /srv/d1 --s3 127.0.0.1:9000", "also serves the S3 API"],
       ["cfs server start --config /etc/cfs.yaml", "options from a file; the command line overrides them"],
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],
   });
-  return withTier(withShards(withServerFlags(command)))
+  return withS3(withShards(withServerFlags(command)))
     .option(
       "--seed <addresses>",
       "other servers of the cluster, if their addresses have changed: HOST:PORT[,HOST:PORT…]",
@@ -426,7 +477,7 @@ function startCommand(ui: Ui): Command {
     .option("--no-create", "fail if the drives are empty, instead of creating a file system")
     .option("--degraded", "start without drives that are missing or damaged")
     .option("--accept-old-drives", "start once from a backup of the drives; can lose data")
-    .action(async (flags: ServerStartFlags) => runWithTier(flags, "start", ui));
+    .action(async (flags: FlagsWithS3) => runWithS3(flags, "start", ui));
 }
 
 export function serverCommand(ui: Ui): Command {

@@ -3,6 +3,8 @@ import { type AddressParts, type LogLevel, parseAdvertised, parseLabel, parseScr
 import type { TransportMode } from "@cfs/rpc";
 import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
+import { parseMetrics } from "../nfs/values.ts";
+import { type HostedFlags, parseHostedListen } from "../s3/hosted-options.ts";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type DriveKeyFlags, parseKeyCommand } from "./drive-key-flags.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
@@ -19,11 +21,12 @@ import {
 } from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
-export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
+export interface ServerFile extends ServerIndexFlags, DriveKeyFlags, HostedFlags {
   readonly data?: readonly string[] | undefined;
   readonly listen?: AddressParts | undefined;
   readonly http?: Address | undefined;
   readonly httpHidePaths?: boolean | undefined;
+  readonly s3?: Address | undefined;
   readonly log?: LogLevel | undefined;
   readonly degraded?: boolean | undefined;
   readonly allJournalCopies?: boolean | undefined;
@@ -52,6 +55,10 @@ const schema: z.ZodType<ServerFile> = keys({
   listen: parsed(splitAddress),
   http: parsed(parseServerHttp),
   httpHidePaths: parsed(parseSwitch),
+  s3: parsed(parseHostedListen),
+  s3TlsCert: parsed(parsePath),
+  s3TlsKey: parsed(parsePath),
+  s3Http: parsed(parseMetrics),
   log: parsed(parseLogLevel),
   degraded: parsed(parseSwitch),
   allJournalCopies: parsed(parseSwitch),
