@@ -15,7 +15,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   operator: words(`
     driveAdd driveRemove driveSet driveReplace scrub fsck fsckStop
     nodeDrain maintenanceStart maintenanceStop rebalance workerStart
-    preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
+    preview rateSet tenantSet keyList kmsList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
     snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill
@@ -23,6 +23,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   `),
   admin: words(`
     shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
+    kmsAdd kmsCheck kmsSet kmsRemove
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
@@ -38,6 +39,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
 
 /** Beside those of `all`. */
 export const callsOfTenantAdmins: readonly string[] = words(`
+  kmsAdd kmsCheck kmsList kmsSet kmsRemove
   tenantList rateList quotaList keyCreate keyList keyRevoke policySet policyPlan policyShow policyList trashSet trashShow
   snapshotCreate snapshotList snapshotDelete snapshotDiff scheduleSet scheduleList scheduleRemove
   browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop

@@ -43,6 +43,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   policy: async () => (await import("./commands/policy.ts")).policyCommand,
   clone: async () => (await import("./commands/clone.ts")).cloneCommand,
   sync: async () => (await import("./commands/sync.ts")).syncCommand,
+  decrypt: async () => (await import("./commands/decrypt.ts")).decryptCommand,
   volume: async () => (await import("./commands/volume.ts")).volumeCommand,
   pool: async () => (await import("./commands/pool.ts")).poolCommand,
   fsck: async () => (await import("./commands/fsck.ts")).fsckCommand,

@@ -174,6 +174,7 @@ export { fitsInline, needsSpill, touchShared } from "./operations/write.ts";
 export { capabilityName, hasXattrNamespace, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
 export type * from "./trust/access-key-records.ts";
 export { sitesMax } from "./trust/site-records.ts";
+export { keyVersionsMax, namedKeyPlace, type NamedKeyRecord, rulesWithNamedKeys } from "./trust/named-keys.ts";
 export { accessKeysMax } from "./trust/access-key-records.ts";
 export { ruleOfTicket } from "./trust/apply-principals.ts";
 export type * from "./trust/issuer-records.ts";

@@ -61,6 +61,7 @@ import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
 import { withKeySecrets } from "./trust/key-secrets.ts";
+import { withKmsSecrets } from "./trust/kms-secrets.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress, reachableAt } from "./trust/reachable.ts";
@@ -265,7 +266,8 @@ function adminCallsOf(
   onShutdown: () => void = () => undefined,
 ): ReturnType<Node["adminCalls"]> {
   const place = { home: options.home, clusterId: parts.drives.clusterId, file: options.authoritySecret };
-  return withKeySecrets({ random: parts.random, audit: parts.trust()?.audit ?? null }, place, node.adminCalls(onShutdown));
+  const sealing = { random: parts.random, audit: parts.trust()?.audit ?? null };
+  return withKmsSecrets(sealing, place, withKeySecrets(sealing, place, node.adminCalls(onShutdown)));
 }
 
 /** The port for mounts, commands and other nodes. */

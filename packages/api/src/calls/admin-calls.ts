@@ -8,6 +8,7 @@ import { directoryCalls } from "./directory-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
 import { fileCalls } from "./file-calls.ts";
 import { fleetCalls } from "./fleet-calls.ts";
+import { kmsCalls } from "./kms-calls.ts";
 import { siteCalls } from "./site-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
@@ -71,6 +72,7 @@ export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "busyTimes" | "n
 export const adminCalls: AdminCalls = {
   ...nodeCalls,
   ...clientCalls,
+  ...kmsCalls,
   ...directoryCalls,
   ...feedCalls,
   ...fileCalls,

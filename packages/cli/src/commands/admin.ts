@@ -20,6 +20,7 @@ import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminIndexCommand } from "./admin-index.ts";
 import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
 import { adminKeyCommand } from "./admin-key.ts";
+import { adminKmsCommand } from "./admin-kms.ts";
 import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
@@ -120,6 +121,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
     .addCommand(adminKeyCommand(ui))
+    .addCommand(adminKmsCommand(ui))
     .addCommand(adminTrashCommand(ui, ended))
     .addCommand(adminLsCommand(ui))
     .addCommand(adminVersionsCommand(ui))

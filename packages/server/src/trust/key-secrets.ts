@@ -6,7 +6,7 @@
  * and no event sees it.
  */
 import type { AdminService } from "@cfs/api";
-import { CfsError, RecentMap, Serial, tenantIdOf } from "@cfs/core";
+import { CfsError, RecentMap, tenantIdOf } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { enrolmentsMax } from "@cfs/namespace";
 import type { Handlers } from "@cfs/rpc";
@@ -50,14 +50,14 @@ function opened(id: string, sealed: string, sealingKeys: readonly Buffer[]): str
 }
 
 export function withKeySecrets<Calls extends KeyCalls>({ random, audit }: KeySecretsParts, place: SecretPlace, calls: Calls): Calls {
-  const [sealingKeys, choices] = [new SealingKeys(place), new Serial()];
+  const sealingKeys = new SealingKeys(place);
   /** By machine: the list of its last audit line. A tenant must not be able to flood the log. */
   const audited = new RecentMap<string, string>(enrolmentsMax);
   const own: KeyCalls = {
     keyCreate: async (request, context) => {
       if (context.isForwarded) return calls.keyCreate(request, context);
       // A server without certificates has no secret yet. In a cluster, a second one would split it.
-      if (audit === null) await choices.run(() => chooseSecret(place, random));
+      if (audit === null) await chooseSecret(place, random);
       const [newest] = await sealingKeys.read();
       if (newest === undefined) {
         const next = "ask another server with --server, or copy ~/.cfs/CLUSTER/authority.secret to this one";
