@@ -1,0 +1,83 @@
+/** The words for a disk, which the verdict, the commands and the dashboard share. Pure. */
+import { counted, formatBytes, formatDuration } from "@cfs/core/format";
+import type { Disk, DiskHealth } from "./generated/messages.ts";
+
+/** The collector runs every ten minutes, so it has missed several turns. */
+export const staleHealthMs = 3_600_000;
+const wornPercent = 90;
+const namedDisksMax = 3;
+
+export const isFailing = ({ health }: Disk): boolean => health !== null && health.failure !== "";
+
+/** Signs of age that announce no failure yet; empty without any. */
+export function wearText({ health }: Disk): string {
+  const { wearPercent = 0, pendingSectors = 0 } = health ?? {};
+  if (pendingSectors > 0) return `cannot read ${counted(pendingSectors, "sector")}`;
+  return wearPercent >= wornPercent ? `has used ${wearPercent} % of its endurance` : "";
+}
+
+export function conditionOf(disk: Disk): "gone" | "failing" | "hot" | "worn" | "ok" | "unknown" {
+  if (disk.goneMs > 0) return "gone";
+  if (disk.health === null) return "unknown";
+  if (isFailing(disk)) return "failing";
+  return disk.health.isHot ? "hot" : wearText(disk) === "" ? "ok" : "worn";
+}
+
+/** Of several disks under a drive, those that fail or are gone. Without such a disk, all. */
+export function disksToPull(disks: readonly Disk[]): readonly Disk[] {
+  const bad = disks.filter((disk) => isFailing(disk) || disk.goneMs > 0);
+  return bad.length > 0 ? bad : disks;
+}
+
+export function diskName({ device, model, serial }: Disk): string {
+  return `${model || device}${serial && `, serial ${serial}`}`;
+}
+
+/** Ends a sentence about a drive. Empty if nothing is known that a label would show. */
+export function diskSuffix(disks: readonly Disk[] = []): string {
+  const names = disksToPull(disks).flatMap((disk) => (disk.model + disk.serial === "" ? [] : `disk ${diskName(disk)}`));
+  if (names.length > namedDisksMax) names.push(`${names.splice(namedDisksMax).length} more`);
+  return names.length === 0 ? "" : ` (${names.join(" and ")})`;
+}
+
+export function slotText({ enclosure, slot }: Disk): string {
+  return slot && (enclosure === "" ? `PCI slot ${slot}` : `${slot} of enclosure ${enclosure}`);
+}
+
+/** Those that the disk reports. */
+export function errorCounts(health: DiskHealth | null): (readonly [kind: string, count: number])[] {
+  const { mediaErrors: media, reallocatedSectors: reallocated, pendingSectors: pending, linkErrors: link } = health ?? {};
+  return Object.entries({ media, reallocated, pending, link }).flatMap(([kind, count]) =>
+    count === undefined ? [] : [[kind, count] as const],
+  );
+}
+
+export function figureTexts({ health }: Disk): string[] {
+  const { temperatureCelsius, wearPercent } = health ?? {};
+  const errors = errorCounts(health).filter(([, count]) => count > 0);
+  return [
+    ...(temperatureCelsius === undefined ? [] : [`${temperatureCelsius} °C`]),
+    ...(wearPercent === undefined ? [] : [`${wearPercent} % worn`]),
+    ...errors.map(([kind, count]) => counted(count, `${kind} ${kind === "media" || kind === "link" ? "error" : "sector"}`)),
+  ];
+}
+
+export function readingAge({ health }: Disk, nowMs: number): string {
+  return health === null ? "never" : `${formatDuration(Math.max(1, Math.round((nowMs - health.measuredMs) / 1000)))} ago`;
+}
+
+/** All that helps to find the disk, without the rows that are not known. */
+export function diskRows(disk: Disk, nowMs: number): (readonly [name: string, text: string])[] {
+  const { model, serial, firmware, sizeBytes, device, port, goneMs, health, whyUnread } = disk;
+  const hours = health?.powerOnHours === undefined ? [] : [`${counted(health.powerOnHours, "hour")} in use`];
+  return Object.entries({
+    serial,
+    model: [model, formatBytes(sizeBytes), firmware && `firmware ${firmware}`].filter(Boolean).join(", "),
+    slot: slotText(disk),
+    port,
+    device: goneMs > 0 ? `was ${device}; another disk may have that name now` : device,
+    health: [conditionOf(disk), health?.failure].filter(Boolean).join(": "),
+    values: [...figureTexts(disk), ...hours].join(", "),
+    read: [readingAge(disk, nowMs), whyUnread].filter(Boolean).join("; "),
+  }).filter(([, text]) => text !== "");
+}
