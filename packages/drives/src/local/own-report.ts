@@ -11,6 +11,7 @@ import { HostMeter, waitAtMost } from "@cfs/core";
 import type { FileGroupLog } from "@cfs/replication";
 import type { RelayReport, TransportChoice } from "@cfs/rpc";
 import type { Drive, MirroredKv } from "@cfs/storage";
+import type { DiskRegistry } from "../disks/disk-registry.ts";
 import { directoryBytes } from "../space/directory-size.ts";
 import type { MeasuredSpace } from "../space/space.ts";
 import { takesData } from "./drive-record.ts";
@@ -19,6 +20,8 @@ import type { OwnEncryption } from "./own-encryption.ts";
 
 export interface OwnReportParts {
   readonly driveSet: DriveSet;
+  readonly self: number;
+  readonly disks: DiskRegistry;
   readonly encryption: OwnEncryption;
   readonly open: readonly Drive[];
   readonly log: Pick<FileGroupLog, "spareBytes">;
@@ -89,7 +92,9 @@ export class OwnReport {
   }
 
   async answer(request: ReportRequest): Promise<ReportReply> {
-    const { driveSet, clock, choice } = this.#parts;
+    const { driveSet, self, disks, clock, choice } = this.#parts;
+    disks.merge(request.otherDisks.filter(({ node }) => node !== self));
+    if (request.diskNodes.length > 0) disks.keepOnly(request.diskNodes);
     await driveSet.follow(request);
     if (request.mustMeasure && clock.monotonicMs() - this.#measuredMs >= measureEveryMs) {
       this.#measuring ??= this.#measure().finally(() => {
@@ -97,9 +102,11 @@ export class OwnReport {
       });
       await waitAtMost(clock, measureWaitMs, this.#measuring);
     }
-    if (request.connectionsMax === 0) return this.now;
+    const own = disks.of(self);
+    const reply = own === undefined || own.version === (request.disksVersion ?? own.version) ? this.now : { ...this.now, disks: own };
+    if (request.connectionsMax === 0) return reply;
     const connections = choice.reports.toSorted((one, other) => Number(other.transport === "tcp") - Number(one.transport === "tcp"));
-    return { ...this.now, connections: connections.slice(0, request.connectionsMax) };
+    return { ...reply, connections: connections.slice(0, request.connectionsMax) };
   }
 
   async #measure(): Promise<void> {
