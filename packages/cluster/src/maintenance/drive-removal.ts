@@ -21,6 +21,8 @@ export function whyNeeded({ table, census, spaces }: RemovalFacts, goes: (drive:
   const left = census.planner.writable.filter((drive) => !goes(drive));
   const [before, after] = [layoutOver(now), layoutOver(left)];
   if (before === null || after === null) return "no other drive works";
+  if (after.m < before.m && left.length >= before.k + before.m)
+    return `data is stored ${codeText(before)}, and the other drives are spread so unevenly that they allow only ${codeText(after)}`;
   if (after.m < before.m)
     return `data is stored ${before.k}+${before.m}, which needs ${before.k + before.m} drives, and only ${left.length} would remain`;
   const level = safetyOf(left, after);
