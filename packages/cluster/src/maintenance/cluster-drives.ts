@@ -226,6 +226,15 @@ export class ClusterDrives {
     });
   }
 
+  /** `choose` gets a new census, and returns the id of a drive that may go. So does this. */
+  drainChosen(choose: (census: Census) => string | null): Promise<string | null> {
+    return this.#parts.turns.run(async () => {
+      const driveId = choose(await this.#parts.engine.overview.current());
+      if (driveId !== null) await this.#leave(memberNamed(this.members, driveId), "remove", false);
+      return driveId;
+    });
+  }
+
   /** The record of a drive that an interrupted attempt of the same call has removed. */
   async #goneAlready(wholeId: string): Promise<DriveRecord | undefined> {
     const { engine, reports } = this.#parts;

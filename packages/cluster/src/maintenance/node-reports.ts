@@ -8,11 +8,12 @@ import { maintenanceService } from "@cfs/api";
 import type { DriveErrors, ReportReply, ReportRequest } from "@cfs/api";
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { NodeCalls, OwnReport } from "@cfs/drives";
+import type { DiskRegistry, NodeCalls, OwnReport } from "@cfs/drives";
 import type { DriveTable } from "@cfs/engine";
 import type { ConnectionReport } from "@cfs/rpc";
 import type { Finding } from "../half-dead/exclusions.ts";
 import type { CopyNeed } from "./copy-need.ts";
+import { DiskExchange } from "./disk-exchange.ts";
 
 /** The hot streams of the cluster. Each stands once, with the node that has accepted it. */
 export interface ConnectionDetails {
@@ -22,9 +23,11 @@ export interface ConnectionDetails {
 }
 
 export interface NodeReportsParts {
-  readonly table: Pick<DriveTable, "records" | "suspects" | "others">;
+  readonly table: Pick<DriveTable, "nodes" | "records" | "suspects" | "others">;
   readonly self: number;
   readonly ownReport: OwnReport;
+  readonly disks: DiskRegistry;
+  readonly replicas: { readonly voters: readonly number[] };
   readonly need: CopyNeed;
   readonly calls: NodeCalls;
   readonly findings: () => readonly Finding[];
@@ -38,7 +41,10 @@ const timeoutMs = 5_000;
 const listedConnectionsMax = 4_000;
 
 export class NodeReports {
+  /** It outlasts the roster. */
+  readonly disks: DiskRegistry;
   readonly #parts: NodeReportsParts;
+  readonly #diskExchange: DiskExchange;
   readonly #replies = new Map<number, ReportReply>();
   readonly #repliedMs = new Map<number, number>();
   /** By node: its last reply that lists connections. */
@@ -51,6 +57,8 @@ export class NodeReports {
 
   constructor(parts: NodeReportsParts) {
     this.#parts = parts;
+    this.disks = parts.disks;
+    this.#diskExchange = new DiskExchange(parts.disks);
     this.#rounds = new Periodic(parts, { intervalMs, failure: "asking the nodes for their drives failed" }, () => this.#round());
     this.#rounds.start(0);
   }
@@ -95,9 +103,14 @@ export class NodeReports {
     this.#errors.set(driveId, { ...before, [kind]: before[kind] + 1 });
   }
 
+  get #members(): number[] {
+    return this.#parts.table.nodes.flatMap(({ number, state }) => (state === "removed" ? [] : number));
+  }
+
   /** A node that hangs does not hold up the questions to the others. */
   async #round(): Promise<void> {
     this.#need = this.#parts.need.now;
+    this.disks.keepOnly(this.#members);
     for (const node of [...this.nodes, ...this.hungNodes]) {
       if (!this.#asking.has(node))
         this.#asking.set(
@@ -122,10 +135,12 @@ export class NodeReports {
       driveClass === undefined || state === "removed" ? [] : { driveId: id, driveClass },
     );
     const drives = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, classes };
-    const request: ReportRequest = { ...drives, ...this.#need, mustMeasure, connectionsMax };
+    const disks = this.#diskExchange.question(node, node !== self && this.#parts.replicas.voters.includes(node) ? this.#members : null);
+    const request: ReportRequest = { ...drives, ...disks, ...this.#need, mustMeasure, connectionsMax };
     try {
       const reply = await (node === self ? ownReport.answer(request) : calls.call(node, maintenanceService.report, request, timeoutMs));
       this.#replies.set(node, reply);
+      if (node !== self) this.#diskExchange.answered(node, disks, reply);
       this.#repliedMs.set(node, this.#parts.clock.monotonicMs());
       if (mustMeasure) this.#listings.set(node, reply);
     } catch (reason) {

@@ -94,12 +94,21 @@ export class SpreadingKeeper {
     const safetyLimit = safetyLimits.find((one) => one === name) ?? null;
     if (safetyLimit === null && name !== "auto")
       throw new CfsError("INVALID", `${JSON.stringify(name)} is no degree of safety; use auto, ${safetyLimits.join(", ")}`);
+    this.#mustBeSupported();
+    const judgedDriveCount = this.#parts.engine.shards.map?.drives.length ?? 0;
+    await this.#turns.run(() => this.#store({ safetyLimit, isChosen: safetyLimit !== null, judgedDriveCount }));
+  }
+
+  async setAutoDrain(isOn: boolean): Promise<void> {
+    if (isOn) this.#mustBeSupported();
+    if (this.#isSupported) await this.#turns.run(() => this.#store({ drainsFailingDisks: isOn || undefined }));
+  }
+
+  #mustBeSupported(): void {
     if (!this.#isSupported)
       throw new CfsError("NOT_SUPPORTED", "a server of this cluster still runs an older release", {
         details: { next: "finish the upgrade of all servers" },
       });
-    const judgedDriveCount = this.#parts.engine.shards.map?.drives.length ?? 0;
-    await this.#turns.run(() => this.#store({ safetyLimit, isChosen: safetyLimit !== null, judgedDriveCount }));
   }
 
   async #store(change: Partial<Spreading>): Promise<void> {

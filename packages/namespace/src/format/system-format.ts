@@ -14,7 +14,7 @@
  *                 | node count v | nodes | drive count v | drives | rulesVersion v | loan: begin v, end v |
  *     node        | number v | id | address | state 1 | label count v | labels |
  *     drive       | index v | id | state 1, + 128 with a class | node v | class |
- *     spreading   | limit + 1, or 0 1 | 1 chosen + 2 balancing 1 | drive count v |   ends a superblock, and adds 8 to its version
+ *     spreading   | limit + 1, or 0 1 | 1 chosen + 2 balancing + 4 drains 1 | drive count v |   ends a superblock, and adds 8 to its version
  *     usage       | inodes | allocatedBytes | segmentLiveBytes | segmentStoredBytes | fragmentBytes | segments | journalLiveBytes | reservedBytes |   all v
  */
 import { ByteReader, ByteWriter, safetyLimits } from "@cfs/core";
@@ -135,15 +135,24 @@ export function readNode(reader: ByteReader): NodeRecord {
   return (code & maintenanceFlag) === 0 ? node : { ...node, maintenanceUntilSec: reader.varint() };
 }
 
-export function writeSpreading(writer: ByteWriter, { safetyLimit, isChosen, judgedDriveCount, isBalancing }: Spreading): void {
+export function writeSpreading(
+  writer: ByteWriter,
+  { safetyLimit, isChosen, judgedDriveCount, isBalancing, drainsFailingDisks }: Spreading,
+): void {
   writer.u8(safetyLimit === null ? 0 : safetyLimits.indexOf(safetyLimit) + 1);
-  writer.u8(Number(isChosen) + 2 * Number(isBalancing)).varint(judgedDriveCount);
+  writer.u8(Number(isChosen) + 2 * Number(isBalancing) + (drainsFailingDisks ? 4 : 0)).varint(judgedDriveCount);
 }
 
 export function readSpreading(reader: ByteReader): Spreading {
   const [limit, flags, judgedDriveCount] = [reader.u8(), reader.u8(), reader.varint()];
-  if (limit > safetyLimits.length || flags > 3) corrupt("the spreading of data is out of range");
-  return { safetyLimit: safetyLimits[limit - 1] ?? null, isChosen: (flags & 1) !== 0, judgedDriveCount, isBalancing: (flags & 2) !== 0 };
+  if (limit > safetyLimits.length || flags > 7) corrupt("the spreading of data is out of range");
+  return {
+    safetyLimit: safetyLimits[limit - 1] ?? null,
+    isChosen: (flags & 1) !== 0,
+    judgedDriveCount,
+    isBalancing: (flags & 2) !== 0,
+    ...((flags & 4) !== 0 && { drainsFailingDisks: true }),
+  };
 }
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {

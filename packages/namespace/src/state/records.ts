@@ -338,4 +338,6 @@ export interface Spreading {
   /** The limit has taken so many lines of the table of drives into account. */
   readonly judgedDriveCount: number;
   readonly isBalancing: boolean;
+  /** The coordinator drains a drive whose disk announces its failure. */
+  readonly drainsFailingDisks?: true | undefined;
 }

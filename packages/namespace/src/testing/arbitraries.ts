@@ -434,12 +434,16 @@ export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant("setDrive" as const), drive: drives }),
   fc.record({
     type: fc.constant("setSpreading" as const),
-    spreading: fc.record({
-      safetyLimit: fc.constantFrom(null, "one-loss", "two-domains"),
-      isChosen: fc.boolean(),
-      judgedDriveCount: fc.nat(),
-      isBalancing: fc.boolean(),
-    }),
+    spreading: fc.record(
+      {
+        safetyLimit: fc.constantFrom(null, "one-loss", "two-domains"),
+        isChosen: fc.boolean(),
+        judgedDriveCount: fc.nat(),
+        isBalancing: fc.boolean(),
+        drainsFailingDisks: fc.constant(true as const),
+      },
+      { requiredKeys: ["safetyLimit", "isChosen", "judgedDriveCount", "isBalancing"] },
+    ),
   }),
   fc.record({ type: fc.constant("recordHolders" as const), areRecorded: fc.boolean() }),
   fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1), salt: stamps }, { requiredKeys: ["type", "version"] }),
