@@ -5,7 +5,7 @@
 import { maintenanceService } from "@cfs/api";
 import type { MaintenanceService } from "@cfs/api";
 import type { CfsError } from "@cfs/core";
-import { DriveSet, NodeCalls, OwnEncryption, OwnReport } from "@cfs/drives";
+import { disksRoot, DriveSet, NodeCalls, OwnDisks, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { DriveVerifier, Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
@@ -20,12 +20,13 @@ export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "conne
 
 export interface Upkeep {
   readonly driveSet: DriveSet;
+  readonly disks: OwnDisks;
   readonly ownReport: OwnReport;
   readonly encryption: OwnEncryption;
   readonly rebuilder: Rebuilder;
   readonly handlers: Pick<
     Handlers<MaintenanceService>,
-    "report" | "openDrive" | "rebuild" | "sum" | "verify" | "rotateKey" | "convertContainer"
+    "report" | "openDrive" | "switchLight" | "rebuild" | "sum" | "verify" | "rotateKey" | "convertContainer"
   >;
   close(): Promise<void>;
 }
@@ -51,12 +52,16 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     plan,
     onFailed,
   });
+  const disks = new OwnDisks({ ...parts, self: node, open, members: () => driveSet.list(), root: disksRoot() });
+  await disks.start();
   const encryption = new OwnEncryption(parts);
   const ownReport = new OwnReport({
     ...parts,
     driveSet,
     open,
     encryption,
+    self: node,
+    disks: disks.registry,
     isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false,
   });
   const calls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
@@ -69,12 +74,14 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
   const verifier = new DriveVerifier({ clusterId, budget: parts.budget, containers, pool: parts.io.pool });
   return {
     driveSet,
+    disks,
     ownReport,
     encryption,
     rebuilder,
     handlers: {
       report: (request) => ownReport.answer(request),
       openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      switchLight: (request) => disks.light(request),
       verify: (request, { signal }) => verifier.verify(request, signal),
       rotateKey: () => encryption.rotate(),
       convertContainer: (request) => encryption.convert(request),
@@ -84,6 +91,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     async close() {
       await calls.close();
       await rebuilder.close();
+      await disks.close();
       await driveSet.close();
     },
   };

@@ -69,6 +69,10 @@ class Causes {
     return this.#all(...codes).find((other) => this.#serverOf(other) === server);
   }
 
+  #onDriveOf(one: Reason, code: ReasonCode): Reason | undefined {
+    return this.#byCode.get(code)?.find(({ subject }) => subject === one.subject);
+  }
+
   #whyBehind(one: Reason): Reason | undefined {
     return this.#onServerOf(one, "server-down", "server-silent", "server-overloaded", "server-maintenance");
   }
@@ -114,7 +118,14 @@ class Causes {
         return this.#whyBehind(one) ?? this.#all("server-behind").find((other) => this.#whyBehind(other) === undefined);
       case "drive-suspect":
       case "drive-slow":
-        return this.#onServerOf(one, "drives-silent", "server-silent");
+        return this.#onServerOf(one, "drives-silent", "server-silent") ?? this.#onDriveOf(one, "drive-failing");
+      case "drive-draining":
+        return this.#onDriveOf(one, "drive-failing");
+      case "drive-failing":
+        return this.#onDriveOf(one, "drive-lost");
+      case "drive-hot":
+        // Disks share their fans, and servers their air.
+        return this.#byCode.get(one.code)?.[0];
       case "state-copies":
         return this.#onServerOf(one, "drive-lost", "drives-silent", "server-silent", "drive-suspect");
       case "no-spare-server":

@@ -1,3 +1,4 @@
+import type { Disk } from "@cfs/api";
 import { expect, test } from "vitest";
 import { type HealthFacts, judgeHealth } from "./health.ts";
 
@@ -200,4 +201,23 @@ test("notes name every server without io_uring or drive threads, one note for ea
     level: "ok",
     notes: ["servers 1, 4 have no io_uring", "server 3 has no drive threads"],
   });
+});
+
+function onDisk(serial: string, health: object, drive: Partial<HealthFacts["drives"][number]> = {}): HealthFacts["drives"][number] {
+  const disks = [{ model: "M", serial, goneMs: 0, health: { failure: "", ...health } } as Disk];
+  return { driveId: serial, path: "/d", node: 1, state: "DRIVE_ONLINE", reason: "", disks, ...drive };
+}
+
+test("each reason about a drive names its disk, and one fault is one cause", () => {
+  const drives = [
+    onDisk("A", { failure: "bad" }, { state: "DRIVE_FAILED" }),
+    onDisk("B", { failure: "bad" }, { state: "DRIVE_DRAINING" }),
+    onDisk("C", { isHot: true, wearPercent: 89 }, { isFull: true, isSlow: true }),
+    onDisk("D", { isHot: true, wearPercent: 90 }),
+  ];
+  const { reasons } = judgeHealth({ ...well, drives, leftDrives: [onDisk("E", { failure: "bad" }), onDisk("F", {})] });
+  const named = reasons.map(
+    ({ code, text, isConsequence }) => `${isConsequence ? "-" : ""}${code.slice(6)}:${/disk M, serial (.)\)$/.exec(text)?.[1]}`,
+  );
+  expect(named.join(" ")).toBe("lost:A -failing:A failing:B hot:C -hot:D full:C retired:E worn:D -draining:B slow:C");
 });

@@ -7,7 +7,8 @@
  * knowing; they do not make a node unhealthy.
  */
 import { fullnessOf, fullText, snapshotsText } from "@cfs/api";
-import type { Client, DifferingReplica, Drive, DriveEncryption, Reason } from "@cfs/api";
+import type { Client, DifferingReplica, DriveEncryption, Reason } from "@cfs/api";
+import { diskSuffix } from "@cfs/api/disk-texts";
 import { counted, formatBytes, formatDuration, mountName, replicatorMountpoint } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { differenceTexts } from "@cfs/engine";
@@ -16,18 +17,22 @@ import { domainReasons, withCauses } from "./causes.ts";
 import type { CauseFacts } from "./causes.ts";
 import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
+import { diskReasons } from "./disk-health.ts";
+import type { DiskFacts } from "./disk-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
-import type { ReasonCode } from "./reasons.ts";
+import type { NamedDrive, ReasonCode } from "./reasons.ts";
 import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
 import type { TenantFigures } from "./tenant-health.ts";
 
 export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "darkServers"> {
   readonly encryption?: readonly Pick<DriveEncryption, "state" | "keyIds">[];
   /** Drives of the cluster's table that hold data or should. */
-  readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & {
+  readonly drives: readonly (DiskFacts & {
+    readonly reason: string;
     readonly isFull?: boolean;
     readonly isSlow?: boolean;
   })[];
+  readonly leftDrives?: readonly NamedDrive[];
   /** What the other servers that answer report about themselves. */
   readonly reports: readonly {
     readonly node: number;
@@ -78,6 +83,7 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
    */
   readonly rooms: readonly {
     readonly path: string;
+    readonly driveId?: string | undefined;
     readonly freeBytes: number;
     readonly reserveBytes: number;
     readonly hasBallast: boolean;
@@ -142,11 +148,12 @@ function criticalOf(facts: HealthFacts): Reason[] {
     const advice = [`delete files or ${addDrive}`, ...snapshotHints(facts)].join("; ");
     found.push(reason("space-full", "the drives are full, and writes return ENOSPC", { advice }));
   }
-  for (const { path, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
+  for (const { path, driveId, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
     // Writes of cfs end where the reserve begins: this is the work of others, as a rule.
     if (hasBallast || freeBytes >= reserveBytes) continue;
     const [left, wanted] = [freeBytes, reserveBytes].map((bytes) => `${Math.floor(bytes / (1 << 20))} MiB`);
-    const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes`;
+    const disk = diskSuffix(facts.drives.find((one) => one.driveId === driveId)?.disks);
+    const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
     found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
   }
   found.push(...ofLines("repair-failed", facts.repairProblems, "more fragments could not be repaired"));
@@ -169,7 +176,7 @@ function ofLines(code: ReasonCode, lines: readonly string[], rest: string): Reas
 export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
   return drives.flatMap((drive) => {
     const { driveId: subject, path, state, reason: why } = drive;
-    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${why === "" ? "" : `: ${why}`}`;
+    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${why === "" ? "" : `: ${why}`}${diskSuffix(drive.disks)}`;
     const command = `cfs admin drive replace ${subject.slice(0, 8)} NEWDIR`;
     const replace = `replace it: ${command}`;
     if (state === "DRIVE_SUSPECT")
@@ -223,7 +230,12 @@ function lowSpaceReason(facts: HealthFacts): Reason {
 }
 
 function warningsOf(facts: HealthFacts): Reason[] {
-  const found = [...driveReasons(facts.drives), ...workerReasons(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
+  const found = [
+    ...driveReasons(facts.drives),
+    ...diskReasons(facts.drives, facts.leftDrives),
+    ...workerReasons(facts.stoppedWorkers ?? []),
+    ...clusterWarnings(facts),
+  ];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
     const silent = `no drive of server ${subject} has answered for ${Math.round(silentMs / 1000)} s`;
     if (silentMs > 0) found.push(reason("server-silent", silent, { subject, advice: "look into its kernel log" }));
@@ -232,7 +244,9 @@ function warningsOf(facts: HealthFacts): Reason[] {
   }
   const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
   const full = facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal) ? facts.drives.filter(({ isFull }) => isFull === true) : [];
-  const fullLines = full.map((drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives`);
+  const fullLines = full.map(
+    (drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives${diskSuffix(drive.disks)}`,
+  );
   found.push(...ofLines("drive-full", fullLines, "more drives are full"));
   if (facts.layout?.m === 0)
     found.push(
@@ -267,10 +281,11 @@ function notesOf(facts: HealthFacts): Reason[] {
   }
   for (const drive of facts.drives) {
     const subject = drive.driveId;
+    const said = (what: string): string => `${driveName(drive, facts.drives)} ${what}${diskSuffix(drive.disks)}`;
     if (drive.isSlow === true && drive.state === "DRIVE_ONLINE")
-      found.push(reason("drive-slow", `${driveName(drive, facts.drives)} has held up writes, so new data avoids it`, { subject }));
+      found.push(reason("drive-slow", said("has held up writes, so new data avoids it"), { subject }));
     if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
-    found.push(reason("drive-draining", `${driveName(drive, facts.drives)} gives its data to the others`, { subject }));
+    found.push(reason("drive-draining", said("gives its data to the others"), { subject }));
   }
   for (const mount of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
     const subject = mount.clientId;

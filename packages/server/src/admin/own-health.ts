@@ -8,6 +8,7 @@ import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
 import { isDefect } from "@cfs/core";
 import type { Handlers } from "@cfs/rpc";
 import { withCauses } from "./causes.ts";
+import { diskReasons } from "./disk-health.ts";
 import { driveReasons, healthOf, workerReasons } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
@@ -35,7 +36,7 @@ export function noMajority(lost: string): Reason {
 
 /** For a node that does not coordinate, or has lost its majority. */
 export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, stoppedWorkers, fatal }: OwnFacts): Health {
-  const own = [...driveReasons(drives), ...workerReasons(stoppedWorkers.map((name) => ({ node: self, name })))];
+  const own = [...driveReasons(drives), ...diskReasons(drives), ...workerReasons(stoppedWorkers.map((name) => ({ node: self, name })))];
   if (fatal !== null) own.unshift(reason("server-stopped", `this server has stopped: ${fatal}`));
   if (lostMajority === null && hasCoordinator) return healthOf(own);
   const down = nodes()

@@ -2,15 +2,21 @@
  * Each kind of reason that the verdict can have: how bad it is, what to run next, the page with its
  * cure, and what the history says when it is over. docs/operating/health.md has the same list.
  */
-import type { Client, Drive, Reason, SpaceSample } from "@cfs/api";
+import type { Client, Disk, Drive, Reason, SpaceSample } from "@cfs/api";
+import { diskSuffix } from "@cfs/api/disk-texts";
 import type { DrainDetails } from "@cfs/cluster";
 import { mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 
+export interface NamedDrive extends Pick<Drive, "driveId" | "node" | "path"> {
+  readonly disks?: readonly Disk[];
+}
+
 /** What the end of a state is told from. */
 export interface Scene {
   readonly servers: readonly { readonly number: number; readonly isUp: boolean }[];
-  readonly drives: readonly Pick<Drive, "driveId" | "node" | "path" | "state">[];
+  readonly drives: readonly (NamedDrive & Pick<Drive, "state">)[];
+  readonly leftDrives?: readonly NamedDrive[];
   readonly drains: readonly DrainDetails[];
   readonly mounts: readonly Pick<Client, "clientId" | "host" | "mountpoint" | "isSuspended">[];
 }
@@ -30,7 +36,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "server-loses-packets"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
-  | "scrub-overdue" | "domain-down"
+  | "scrub-overdue" | "domain-down" | "drive-failing" | "drive-hot" | "drive-worn" | "drive-retired"
   | "replica-differs" | "numbers-low" | "writers-wait"
   | "time-jumped" | "clock-wrong"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
@@ -85,10 +91,11 @@ function serverEnd(subject: string, { servers }: Scene): string | null {
 }
 
 function driveEnd(what: string, ...states: readonly Drive["state"][]): Story["end"] {
-  return (subject, { drives }) => {
+  return (subject, { drives, leftDrives }) => {
     const drive = drives.find(({ driveId }) => driveId === subject);
-    if (drive === undefined) return `drive ${subject.slice(0, 8)} has left the cluster`;
-    return ["DRIVE_ONLINE", ...states].includes(drive.state) ? `${driveName(drive, drives)} ${what}` : null;
+    const disk = diskSuffix((drive ?? leftDrives?.find(({ driveId }) => driveId === subject))?.disks);
+    if (drive === undefined) return `drive ${subject.slice(0, 8)} has left the cluster${disk}`;
+    return ["DRIVE_ONLINE", ...states].includes(drive.state) ? `${driveName(drive, drives)} ${what}${disk}` : null;
   };
 }
 
@@ -107,6 +114,7 @@ const [nodes, drives, add, scrub] = ["cfs admin node list", "cfs admin drive lis
 const [down, mayFail, out] = ["servers.md#a-server-is-down", "servers.md#what-may-fail", "servers.md#take-a-server-out"];
 const [fails, full, check] = ["drives.md#when-a-drive-fails", "drives.md#full-drives", "drives.md#check-the-data"];
 const codes = "space.md#what-the-status-says";
+const [announces, disks] = ["disks.md#when-a-disk-warns", "cfs admin drive list --long"];
 const redundancy = "drives.md#redundancy";
 
 const kinds: Readonly<Record<ReasonCode, Kind>> = {
@@ -134,6 +142,10 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "server-silent": { level: "warning", page: fails, command: "dmesg", story: unlessDown(lasting("the drives of server % do not hang any more")) },
   "drive-lost": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("works again", "DRIVE_SUSPECT")) },
   "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },
+  "drive-failing": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no failing disk any more", "DRIVE_SUSPECT")) },
+  "drive-hot": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no hot disk any more", "DRIVE_SUSPECT")) },
+  "drive-worn": { level: "note", page: announces, command: disks },
+  "drive-retired": { level: "note", page: "disks.md#find-the-disk", command: disks },
   "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },
   "space-low": { level: "warning", page: full, command: add, story: unless(lasting("the drives are not nearly full any more"), "space-full") },
   "data-degraded": { level: "warning", page: fails, command: drives, story: unless(lasting("no file data lacks fragments any more"), "data-unreadable") },

@@ -1,0 +1,72 @@
+/** The reasons of the verdict that come from what disks say about themselves. Pure. */
+import type { Disk, Drive, Reason } from "@cfs/api";
+import { diskSuffix, isFailing, wearText } from "@cfs/api/disk-texts";
+import type { AutoDrain, ClusterDrives, NodeReports } from "@cfs/cluster";
+import { driveName } from "@cfs/drives";
+import type { Member } from "@cfs/drives";
+import { reason } from "./reasons.ts";
+import type { NamedDrive } from "./reasons.ts";
+
+export interface DiskFacts extends NamedDrive, Pick<Drive, "state"> {
+  readonly whyNotDrained?: string;
+}
+
+export interface DiskParts {
+  readonly drives: Pick<ClusterDrives, "members">;
+  readonly reports: Pick<NodeReports, "disks">;
+  readonly autoDrain: Pick<AutoDrain, "whyNotDrained">;
+}
+
+/** Of each kind of note. Disks of one age wear out together. */
+const namedMax = 20;
+
+export function drivesWithDisks({ drives, reports, autoDrain }: DiskParts): { drives: (Member & DiskFacts)[]; leftDrives: NamedDrive[] } {
+  const { members } = drives;
+  const ids = new Set(members.map(({ driveId }) => driveId));
+  return {
+    drives: members.map((one) => ({ ...one, disks: reports.disks.disksOf(one), whyNotDrained: autoDrain.whyNotDrained(one.driveId) })),
+    leftDrives: reports.disks.all.flatMap(({ node, drives: known }) =>
+      known.flatMap((one) => (ids.has(one.driveId) ? [] : { ...one, node })),
+    ),
+  };
+}
+
+const locate = ({ driveId }: NamedDrive): string => `cfs admin drive locate ${driveId.slice(0, 8)}`;
+
+function cureOf(drive: DiskFacts): { readonly advice: string; readonly command: string } {
+  const { driveId, state, disks = [], whyNotDrained = "" } = drive;
+  if (state === "DRIVE_DRAINING") return { advice: `pull the disk when the drive is empty: ${locate(drive)}`, command: locate(drive) };
+  if (disks.length > 1) return { advice: `replace that disk in its array or volume group: ${locate(drive)}`, command: locate(drive) };
+  const command = `cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR`;
+  return { advice: `${whyNotDrained && `the automatic drain waits, because ${whyNotDrained}; `}replace it: ${command}`, command };
+}
+
+/** A failing disk stays a reason while its drive is lost or away, because nothing has cured it. */
+export function diskReasons(drives: readonly DiskFacts[], leftDrives: readonly NamedDrive[] = []): Reason[] {
+  const [failing, hot, worn, retired]: [Reason[], Reason[], Reason[], Reason[]] = [[], [], [], []];
+  const said = (drive: NamedDrive, what: string, disks: readonly Disk[]): string =>
+    `${drive.disks?.length === 1 ? "the" : "a"} disk of ${driveName(drive, drives)} ${what}${diskSuffix(disks)}`;
+  for (const drive of drives) {
+    const { driveId: subject, disks = [], state } = drive;
+    const present = state === "DRIVE_FAILED" || state === "DRIVE_MISSING" ? [] : disks.filter(({ goneMs }) => goneMs === 0);
+    const [bad, heated, old] = [disks.filter(isFailing), present.filter(({ health }) => health?.isHot), present.find(wearText)];
+    if (bad.length > 0)
+      failing.push(
+        reason("drive-failing", said(drive, `announces its failure: ${bad[0]?.health?.failure}`, bad), { subject, ...cureOf(drive) }),
+      );
+    else if (old !== undefined)
+      worn.push(reason("drive-worn", said(drive, wearText(old), [old]), { subject, advice: "plan its replacement" }));
+    if (heated.length > 0)
+      hot.push(
+        reason("drive-hot", said(drive, "warns of its temperature", heated), { subject, advice: "check the fans and the air flow" }),
+      );
+  }
+  for (const drive of leftDrives) {
+    const isInUse = ({ serial }: Disk): boolean => drives.some(({ disks }) => disks?.some((one) => one.serial === serial));
+    const bad = drive.disks?.filter((disk) => isFailing(disk) && disk.goneMs === 0 && !isInUse(disk)) ?? [];
+    if (bad.length === 0) continue;
+    const text = `${driveName(drive, drives)} has left the cluster, and its failing disk is still in the machine${diskSuffix(bad)}`;
+    retired.push(reason("drive-retired", text, { subject: drive.driveId, advice: `find it: ${locate(drive)}`, command: locate(drive) }));
+  }
+  return [...failing, ...hot, ...[retired, worn].flatMap((some) => some.slice(0, namedMax))];
+}
