@@ -176,6 +176,18 @@ tests:
       - { series: 'cfs_drive_suspect{cluster="fine-CfsDriveSuspect"}', values: 0x69 1 }
       - { series: 'cfs_drive_errors_total{cluster="CfsDriveCorrupts",kind="checksum"}', values: 0x50 1x20 }
       - { series: 'cfs_drive_errors_total{cluster="fine-CfsDriveCorrupts",kind="checksum"}', values: 0 5x69 }
+      - { series: 'cfs_disk_failing{cluster="CfsDiskFailing"}', values: 1x70 }
+      - { series: 'cfs_disk_failing{cluster="fine-CfsDiskFailing"}', values: 0x70 }
+      - { series: 'cfs_disk_hot{cluster="CfsDisksHot"}', values: 1x70 }
+      - { series: 'cfs_disk_hot{cluster="fine-CfsDisksHot"}', values: 0x69 1 }
+      - { series: 'cfs_disk_present{cluster="CfsDisksHot"}', values: 1x70 }
+      - { series: 'cfs_disk_present{cluster="fine-CfsDisksHot"}', values: 1x70 }
+      - { series: 'cfs_disk_wear_ratio{cluster="CfsDiskWorn"}', values: 0.9x70 }
+      - { series: 'cfs_disk_wear_ratio{cluster="fine-CfsDiskWorn"}', values: 0.89x70 }
+      - { series: 'cfs_disk_read_timestamp_seconds{cluster="CfsDisksUnread"}', values: -3600x70 }
+      - { series: 'cfs_disk_read_timestamp_seconds{cluster="fine-CfsDisksUnread"}', values: 0+60x70 }
+      - { series: 'cfs_disk_present{cluster="CfsDisksUnread"}', values: 1x70 }
+      - { series: 'cfs_disk_present{cluster="fine-CfsDisksUnread"}', values: 1x70 }
       - { series: 'cfs_drives_silent_seconds{cluster="CfsDrivesHang"}', values: 0x69 31 }
       - { series: 'cfs_drives_silent_seconds{cluster="fine-CfsDrivesHang"}', values: 0x69 5 }
       - { series: 'cfs_journal_sync_seconds_bucket{cluster="CfsJournalSlow",le="0.25"}', values: 0+90x70 }
@@ -191,6 +203,10 @@ tests:
           - { labels: '{alertname="CfsDriveFailed",cluster="CfsDriveFailed"}', value: 1 }
           - { labels: '{alertname="CfsDriveSuspect",cluster="CfsDriveSuspect"}', value: 1 }
           - { labels: '{alertname="CfsDriveCorrupts",cluster="CfsDriveCorrupts"}', value: 1 }
+          - { labels: '{alertname="CfsDiskFailing",cluster="CfsDiskFailing"}', value: 1 }
+          - { labels: '{alertname="CfsDisksHot",cluster="CfsDisksHot"}', value: 1 }
+          - { labels: '{alertname="CfsDiskWorn",cluster="CfsDiskWorn"}', value: 1 }
+          - { labels: '{alertname="CfsDisksUnread",cluster="CfsDisksUnread"}', value: 1 }
           - { labels: '{alertname="CfsDrivesHang",cluster="CfsDrivesHang"}', value: 1 }
           - { labels: '{alertname="CfsJournalSlow",cluster="CfsJournalSlow"}', value: 1 }
 

@@ -274,6 +274,32 @@ groups:
         annotations:
           summary: "The drive {{ $labels.path }} of server {{ $labels.node }} has returned wrong bytes."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-drive-is-bad
+      - alert: CfsDiskFailing
+        expr: max by (cluster, node, model, serial) (cfs_disk_failing) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk {{ $labels.model }} with the serial number {{ $labels.serial }} in server {{ $labels.node }} announces its failure."
+          runbook_url: file:///usr/share/doc/cfs/operating/disks.md#when-a-disk-warns
+      - alert: CfsDisksHot
+        expr: max by (cluster, node) (cfs_disk_hot * cfs_disk_present) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of server {{ $labels.node }} warns of its temperature."
+          runbook_url: file:///usr/share/doc/cfs/operating/disks.md#when-a-disk-warns
+      - alert: CfsDiskWorn
+        expr: max by (cluster, node, model, serial) (cfs_disk_wear_ratio) >= 0.9
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk {{ $labels.model }} with the serial number {{ $labels.serial }} in server {{ $labels.node }} has used {{ $value | humanizePercentage }} of its endurance."
+          runbook_url: file:///usr/share/doc/cfs/operating/disks.md#when-a-disk-warns
+      - alert: CfsDisksUnread
+        expr: max by (cluster, node) ((time() - cfs_disk_read_timestamp_seconds) * cfs_disk_present) > 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The health of a disk of server {{ $labels.node }} was not read for over an hour."
+          runbook_url: file:///usr/share/doc/cfs/operating/disks.md#set-it-up
       - alert: CfsDrivesHang
         expr: cfs_drives_silent_seconds > 30
         labels: { severity: critical }

@@ -75,7 +75,7 @@ function deb(order: Order): string {
     Maintainer: maintainer,
     "Installed-Size": Number.parseInt(tool("du", ["-sk", "--apparent-size", usr])),
     Depends: `libc6 (>= ${glibcVersion}), fuse3, passwd`,
-    Suggests: "libfabric1, libgssapi-krb5-2, rsync",
+    Suggests: "libfabric1, libgssapi-krb5-2, rsync, smartmontools",
     Section: "otherosfs",
     Priority: "optional",
     Description: [summary, ...explanation].join("\n "),
@@ -104,7 +104,7 @@ Packager: ${maintainer}
 AutoReqProv: no
 Requires: glibc >= ${glibcVersion}, fuse3
 Requires(post): shadow-utils
-Suggests: libfabric, krb5-libs, rsync
+Suggests: libfabric, krb5-libs, rsync, smartmontools
 %description
 ${explanation.join("\n")}
 %install

@@ -39,7 +39,7 @@ export async function makeTree(tree: string, release: Release, architecture: Arc
   checkSymbols(program, architecture);
   put(join(tree, "share/doc/cfs/licences.txt"), licenceText(bundled, code, libraries));
   addDocuments(join(tree, "share"), release);
-  for (const unit of readdirSync(join(root, "deploy")).filter((name) => /\.(?:service|target)$/.test(name)))
+  for (const unit of readdirSync(join(root, "deploy")).filter((name) => /\.(?:service|target|timer|path)$/.test(name)))
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
   for (const name of ["prometheus", "grafana"]) cpSync(join(root, "deploy", name), join(tree, "share/cfs", name), { recursive: true });
   put(join(tree, "sbin/mount.fuse.cfs"), textOf("deploy/mount.fuse.cfs"), 0o755);

@@ -6,9 +6,9 @@ import { randomBytes } from "node:crypto";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort, programArguments, run } from "@cfs/testkit";
+import { FakeDisks, freePort, programArguments, run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RawClient } from "../nfs/raw-client.ts";
 import { Site } from "../nfs/site.ts";
 import { whySkipped } from "../settings.ts";
@@ -129,6 +129,12 @@ async function checkNames(site: Site, address: string): Promise<void> {
 test.skipIf(reason !== null)("all panels have data, all rules have their metrics, and the figures are true", async () => {
   const servers: string[] = [await newAddress(), await newAddress(), await newAddress()];
   const http: Addresses = { mount: await newAddress(), nfs: await newAddress(), nbd: await newAddress(), pool: await newAddress() };
+  using disks = new FakeDisks();
+  disks.add("/", { serial: "A" });
+  disks.answer("A", { scsi_percentage_used_endurance_indicator: 1 });
+  await disks.collect();
+  vi.stubEnv("CFS_DISKS_ROOT", disks.root);
+  onTestFinished(() => void vi.unstubAllEnvs());
   const prepareNode = async (node: TestNode): Promise<void> => void (node.flags = ["--http", servers[node.number - 1] ?? ""]);
   await withTierBed({ nodes: 3, drives: 2, prepareNode }, async (bed) => {
     await using site = new Site();

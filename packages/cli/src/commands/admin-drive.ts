@@ -5,9 +5,11 @@
 import { resolve } from "node:path";
 import { usedText } from "@cfs/api";
 import type { Drive, StatusReply } from "@cfs/api";
+import { isFailing } from "@cfs/api/disk-texts";
 import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { printDisksOfDrives } from "../admin/disk-tables.ts";
 import { runJob } from "../admin/run-job.ts";
 import { insistOnRepeatable } from "../admin/insist.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
@@ -16,12 +18,29 @@ import { classesNear } from "../input/plan-values.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
+import { autoDrainCommand, locateCommand } from "./admin-drive-disks.ts";
 import { exitByHealth, newCommand } from "./command.ts";
 
 export async function runDriveList({ server }: ServerFlags, ui: Ui): Promise<boolean> {
   const { drives } = await withAdmin(server, ui, (admin) => admin.driveList());
   ui.result({ drives }, () => printDrives(drives, ui));
   return drives.every(({ state }) => state === "DRIVE_ONLINE");
+}
+
+async function runLongDriveList({ server }: ServerFlags, ui: Ui): Promise<boolean> {
+  const [{ drives }, { drives: located }] = await withAdmin(
+    server,
+    ui,
+    async (admin) => [await admin.driveList(), await admin.diskList({ nodes: [], drive: "" })] as const,
+  );
+  const byId = new Map(located.map(({ driveId, host, path, disks }) => [driveId, { host, path, disks }]));
+  const long = drives.map((drive) => ({ ...drive, host: "", disks: [], ...byId.get(drive.driveId) }));
+  ui.result({ drives: long, removed: located.filter(({ state }) => state === "removed") }, () => {
+    printDrives(long, ui);
+    ui.print("");
+    printDisksOfDrives(located, ui);
+  });
+  return long.every(({ state, disks }) => state === "DRIVE_ONLINE" && !disks.some(isFailing));
 }
 
 function driveIn(reply: { readonly drive: Drive | null }, what: string): Drive {
@@ -135,8 +154,15 @@ function listCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "list",
     description: "show the drives, their state and their errors",
-    examples: [["cfs admin drive list", "the exit code is 3 if a drive is not ok"]],
-  }).action((flags: ServerFlags) => exitByHealth(ended, runDriveList(flags, ui)));
+    examples: [
+      ["cfs admin drive list", "the exit code is 3 if a drive is not ok"],
+      ["cfs admin drive list --long", "also model, serial number, temperature and wear of their disks"],
+    ],
+  })
+    .option("-l, --long", "also show the disks under the drives")
+    .action((flags: ServerFlags & { readonly long?: true }) =>
+      exitByHealth(ended, (flags.long ? runLongDriveList : runDriveList)(flags, ui)),
+    );
 }
 
 function addCommand(ui: Ui): Command {
@@ -203,15 +229,17 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
 export function adminDriveCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "drive",
-    description: "list, add, remove and replace drives, and set their class",
+    description: "list, locate, add, remove and replace drives, and set their class",
     examples: [
       ["cfs admin drive list", "the drives and their state"],
       ["cfs admin drive replace 3f2a91bc /srv/new", "replace a failed drive"],
     ],
   })
     .addCommand(listCommand(ui, ended))
+    .addCommand(locateCommand(ui))
     .addCommand(addCommand(ui))
     .addCommand(setCommand(ui))
     .addCommand(removeCommand(ui, ended))
-    .addCommand(replaceCommand(ui, ended));
+    .addCommand(replaceCommand(ui, ended))
+    .addCommand(autoDrainCommand(ui));
 }

@@ -8,6 +8,7 @@ import { configuredInstances, configuredServers, type Instance, localAddress } f
 import { hasSystemd, hostUnit, isEnabled, serverUnit } from "../setup/systemd.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
+import { diskFindings } from "./disks.ts";
 import { driveFindings, vanishedFindings } from "./drives.ts";
 import { type Finding, warning } from "./finding.ts";
 import { diskAccessFinding, fuseFeatureFindings, fuseFinding } from "./kernel.ts";
@@ -75,7 +76,12 @@ export async function examine({ server: named, s3, s3Endpoint, ...flags }: Docto
   const found = [fuseFinding(own === null), ...fuseFeatureFindings(), await diskAccessFinding(), memory];
   if (own !== null)
     found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || own.address === null))));
-  found.push(...(await driveFindings(servers.flatMap(({ data }) => data))), ...servers.flatMap((one) => one.found));
+  const paths = servers.flatMap(({ data }) => data);
+  found.push(
+    ...(await driveFindings(paths)),
+    ...(await diskFindings(paths, own?.isRunning ?? false)),
+    ...servers.flatMap((one) => one.found),
+  );
   if (instances.some(({ unit }) => unit !== serverUnit) && hasSystemd() && !(await isEnabled(hostUnit, signal)))
     found.push(warning("unit.server", `${hostUnit} is not enabled`, "no server starts at boot", `run: systemctl enable ${hostUnit}`));
   if (isAsSetUp) found.push(...mountFindings());

@@ -52,6 +52,7 @@ import { drivesInTurn, invitationLines, invite, lacksSecret } from "./invitation
 import { mustRun, runProgram } from "./run-program.ts";
 import { giveDrives, ownProgram, type ServiceUser, serviceUser } from "./service-user.ts";
 import {
+  diskUnits,
   drivesDropIn,
   dropInPath,
   enableAndStart,
@@ -299,7 +300,7 @@ export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui)
   }
   if (!hasSystemd()) return reportWithoutSystemd(user, ui);
   const isAlone = first.unit === serverUnit;
-  for (const unit of isAlone ? ([serverUnit] as const) : ([instanceUnit, hostUnit] as const))
+  for (const unit of [...diskUnits, ...(isAlone ? ([serverUnit] as const) : ([instanceUnit, hostUnit] as const))])
     if (installUnit(unit, ownProgram())) ui.print(`installed ${unit}`);
   await start(first, ui);
   if (!isAlone) await enableAndStart(hostUnit, signal);

@@ -10,14 +10,20 @@ export const serverUnit = "cfs-server.service";
 export const instanceUnit = "cfs-server@.service";
 export const hostUnit = "cfs-server.target";
 export const mountUnit = "cfs-mount@.service";
+/** The units of the servers start them. */
+export const diskUnits = ["cfs-disks.service", "cfs-disks.timer", "cfs-disk-lights.service", "cfs-disk-lights.path"] as const;
 
-type Unit = typeof serverUnit | typeof instanceUnit | typeof hostUnit | typeof mountUnit;
+type Unit = typeof serverUnit | typeof instanceUnit | typeof hostUnit | typeof mountUnit | (typeof diskUnits)[number];
 
 const sources: Readonly<Record<Unit, URL>> = {
   [serverUnit]: new URL("../../../../deploy/cfs-server.service", import.meta.url),
   [instanceUnit]: new URL("../../../../deploy/cfs-server@.service", import.meta.url),
   [hostUnit]: new URL("../../../../deploy/cfs-server.target", import.meta.url),
   [mountUnit]: new URL("../../../../deploy/cfs-mount@.service", import.meta.url),
+  "cfs-disks.service": new URL("../../../../deploy/cfs-disks.service", import.meta.url),
+  "cfs-disks.timer": new URL("../../../../deploy/cfs-disks.timer", import.meta.url),
+  "cfs-disk-lights.service": new URL("../../../../deploy/cfs-disk-lights.service", import.meta.url),
+  "cfs-disk-lights.path": new URL("../../../../deploy/cfs-disk-lights.path", import.meta.url),
 };
 const needrestartSource = new URL("../../../../deploy/needrestart.conf", import.meta.url);
 const needrestartPath = "/etc/needrestart/conf.d/cfs.conf";
