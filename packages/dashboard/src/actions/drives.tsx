@@ -6,6 +6,7 @@ import { call, detailsOf, useStatus } from "../api.ts";
 import { ActionForm, Field } from "../parts/action-form.tsx";
 import { Action } from "../parts/action.tsx";
 import { shown } from "../text.ts";
+import { LocateAction, OldDisks } from "./disks.tsx";
 import { useTyped } from "./fields.tsx";
 import { Following, moveText } from "./moves.tsx";
 import { isAccepted, Preview, Refused, usePreview } from "./preview.tsx";
@@ -18,6 +19,7 @@ interface DriveProps {
 const shortId = ({ driveId }: Drive): string => driveId.slice(0, 8);
 const nameOf = (drive: Drive): string => `the drive ${shown(drive.path) || shortId(drive)} of server ${drive.node}`;
 const isLost = ({ state }: Drive): boolean => state === "DRIVE_FAILED" || state === "DRIVE_MISSING";
+const mayLeave = ({ state }: Drive): boolean => state !== "DRIVE_AWAY" && state !== "DRIVE_DRAINING";
 const hintOf = (node: number): string => `An empty directory on the machine of server ${node}, where the new disk is mounted`;
 
 /** A drive can fail while its dialog is open. After the change, the status no longer has it. */
@@ -69,6 +71,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
         {formatBytes(drive.fragmentBytes)} are {isLost(drive) ? "rebuilt from the other drives" : "moved"}, and the old drive leaves the
         cluster. Programs go on.
       </p>
+      <OldDisks driveId={drive.driveId} />
       {isDrive && <p>This directory is a drive already, so the server has one drive less afterwards.</p>}
       {unreadableBytes === 0 && doubtfulBytes > 0 && <p>Some file data may need the missing drives, so keep the old one.</p>}
       {unreadableBytes > 0 && (
@@ -141,28 +144,33 @@ function ReplaceAction({ drive, label }: DriveProps & { readonly label: string }
   );
 }
 
-export function DriveActions({ drive }: DriveProps): JSX.Element | null {
-  if (drive.state === "DRIVE_AWAY" || drive.state === "DRIVE_DRAINING") return null;
+export function DriveActions({ drive }: DriveProps): JSX.Element {
   return (
     <div class={`actions ${drive.state === "DRIVE_ONLINE" ? "calm" : ""}`}>
-      <ReplaceAction drive={drive} label="Replace" />
-      <Action call="driveRemove" label="Remove" title={`Remove ${nameOf(drive)}`}>
-        <RemoveForm drive={drive} />
-      </Action>
+      <LocateAction driveId={drive.driveId} name={nameOf(drive)} />
+      {mayLeave(drive) && (
+        <>
+          <ReplaceAction drive={drive} label="Replace" />
+          <Action call="driveRemove" label="Remove" title={`Remove ${nameOf(drive)}`}>
+            <RemoveForm drive={drive} />
+          </Action>
+        </>
+      )}
     </div>
   );
 }
 
-function ReplaceById({ id }: { readonly id: string }): JSX.Element | null {
+function Remedies({ id }: { readonly id: string }): JSX.Element {
   const drive = useStatus().data?.drives.find(({ driveId }) => driveId === id);
-  return drive === undefined ? null : (
+  return (
     <div class="actions">
-      <ReplaceAction drive={drive} label="Replace the drive" />
+      {drive !== undefined && mayLeave(drive) && <ReplaceAction drive={drive} label="Replace the drive" />}
+      <LocateAction driveId={id} name={drive === undefined ? `the drive ${id.slice(0, 8)}` : nameOf(drive)} />
     </div>
   );
 }
 
 /** The remedy for a reason of the verdict, where a browser can apply it. */
 export function ReasonAction({ code, subject }: Pick<Reason, "code" | "subject">): JSX.Element | null {
-  return code === "drive-lost" || code === "drive-suspect" ? <ReplaceById id={subject} /> : null;
+  return /^drive-(?:lost|suspect|failing|worn|retired)$/.test(code) ? <Remedies id={subject} /> : null;
 }

@@ -1,11 +1,12 @@
 /** Each server with its drives, by rack and host. The servers need no majority; their drives do. */
-import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
+import type { Disk, Drive, DriveState, Node, NodeRole } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { DiskLine } from "../actions/disks.tsx";
 import { DriveActions } from "../actions/drives.tsx";
 import { ServerActions } from "../actions/servers.tsx";
-import { unlessSilent, useNodes, useStatus } from "../api.ts";
+import { unlessSilent, useCall, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
@@ -35,7 +36,7 @@ const fewServers = 12;
 const pageServers = 24;
 const collator = new Intl.Collator("en", { numeric: true });
 
-function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
+function DriveRow({ drive, disks }: { readonly drive: Drive; readonly disks: readonly Disk[] }): JSX.Element {
   const { path, usedBytes, capacityBytes, fragmentBytes, reason } = drive;
   const [tone, word] = driveStates[drive.state] ?? driveStates.DRIVE_UNKNOWN;
   const errorCount = drive.readErrors + drive.writeErrors + drive.checksumErrors;
@@ -56,21 +57,41 @@ function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
       <Meter part={usedBytes} whole={capacityBytes} tone={tone === "critical" ? "plain" : toneOfFullness(usedBytes, capacityBytes)} />
       <small>{facts.join(" · ")}</small>
       {reason !== "" && drive.state !== "DRIVE_AWAY" && <small>{sentence(reason)}</small>}
+      {disks.map((disk) => (
+        <DiskLine key={`${disk.device} ${disk.serial}`} disk={disk} />
+      ))}
       <DriveActions drive={drive} />
     </li>
   );
 }
 
-const isWell = (node: Node, drives: readonly Drive[]): boolean =>
-  node.state === "NODE_UP" && node.maintenanceUntilSec === 0 && drives.every(({ state }) => state === "DRIVE_ONLINE");
+/** The cards of a page name the same `servers`, so they share one call. */
+function DriveRows({ drives, servers }: { readonly drives: readonly Drive[]; readonly servers: readonly number[] }): JSX.Element {
+  const located = useCall("diskList", { nodes: servers, drive: "" }, { everyMs: 10_000 }).data?.drives ?? [];
+  const disksOf = ({ driveId }: Drive): readonly Disk[] => located.find((one) => one.driveId === driveId)?.disks ?? [];
+  return (
+    <ul class="drives">
+      {drives.map((drive) => (
+        <DriveRow key={drive.driveId} drive={drive} disks={disksOf(drive)} />
+      ))}
+    </ul>
+  );
+}
+
+const isCalm = (node: Node, drives: readonly Drive[], warned: ReadonlySet<string>): boolean =>
+  node.state === "NODE_UP" &&
+  node.maintenanceUntilSec === 0 &&
+  drives.every(({ state, driveId }) => state === "DRIVE_ONLINE" && !warned.has(driveId));
 
 function ServerCard({
   node,
   drives,
+  servers,
   isOpen,
 }: {
   readonly node: Node;
   readonly drives: readonly Drive[];
+  readonly servers: readonly number[];
   readonly isOpen: boolean;
 }): JSX.Element {
   const [isUnfolded, setIsUnfolded] = useState(false);
@@ -92,7 +113,7 @@ function ServerCard({
       ) : (
         <details open={isOpen} onToggle={(event) => setIsUnfolded(event.currentTarget.open)}>
           <summary>{counted(drives.length, "drive")}</summary>
-          <ul class="drives">{(isOpen || isUnfolded) && drives.map((drive) => <DriveRow key={drive.driveId} drive={drive} />)}</ul>
+          {(isOpen || isUnfolded) && <DriveRows drives={drives} servers={servers} />}
         </details>
       )}
       <ServerActions node={node} />
@@ -111,6 +132,8 @@ export function ServersPanel(): JSX.Element {
   const { nodes } = answer.data;
   const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
   const drivesOf = ({ number }: Node): readonly Drive[] => drivesByNode.get(number) ?? [];
+  const warned = new Set(status.data?.verdict?.reasons.flatMap(({ level, subject }) => (level === "note" ? [] : subject)));
+  const isWell = (node: Node): boolean => isCalm(node, drivesOf(node), warned);
   const { places, restTitle } = placesOf(nodes);
   const rackOf = ({ number }: Node): string => places.get(number) ?? "";
   const isMany = nodes.length > fewServers;
@@ -121,11 +144,12 @@ export function ServersPanel(): JSX.Element {
     .toSorted((one, other) => collator.compare(rackOf(one), rackOf(other)))
     .toSorted((one, other) => Number(rackOf(one) === "") - Number(rackOf(other) === ""))
     // Among many, those in trouble come first, with their racks.
-    .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));
+    .toSorted((one, other) => (isMany ? Number(isWell(one)) - Number(isWell(other)) : 0));
   const first = firstOfPage(wanted, pageServers, found.length);
   const racks = [...Map.groupBy(found.slice(first, first + pageServers), rackOf)];
+  const servers = racks.flatMap(([, members]) => members.map(({ number }) => number));
   const wholeRacks = Map.groupBy(nodes, rackOf);
-  const opensDrives = (node: Node): boolean => !isMany || (node.state === "NODE_UP" && !isWell(node, drivesOf(node)));
+  const opensDrives = (node: Node): boolean => !isMany || (node.state === "NODE_UP" && !isWell(node));
   return (
     <>
       {isMany && <Search label="Find a server" onSearch={(text) => setView({ search: text, wanted: 0 })} />}
@@ -141,7 +165,7 @@ export function ServersPanel(): JSX.Element {
             {() => (
               <div class="servers">
                 {members.map((node) => (
-                  <ServerCard key={node.number} node={node} drives={drivesOf(node)} isOpen={opensDrives(node)} />
+                  <ServerCard key={node.number} node={node} drives={drivesOf(node)} servers={servers} isOpen={opensDrives(node)} />
                 ))}
               </div>
             )}
