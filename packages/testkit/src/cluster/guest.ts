@@ -24,6 +24,8 @@ export interface GuestOptions {
   readonly namespace?: string;
   /** Default 512. */
   readonly memoryMiB?: number;
+  /** More arguments for QEMU, such as disks. */
+  readonly hardware?: readonly string[];
 }
 
 const qemu = "/usr/bin/qemu-system-x86_64";
@@ -47,7 +49,7 @@ nft "table ip $tap { chain in { type nat hook prerouting priority -100; iifname 
 setsid ${qemu} -nodefaults -display none -no-reboot -accel tcg -cpu Westmere -m "$memory" \\
   -kernel "$image/kernel" -initrd "$image/initramfs" \\
   -append "console=ttyS0 quiet panic=-1 mitigations=off norandmaps no_timer_check tsc=reliable cryptomgr.notests script=$directory/init" \\
-  -serial stdio -chardev socket,id=jobs,fd=3 -serial chardev:jobs -device virtio-rng-pci \\
+  -serial stdio -chardev socket,id=jobs,fd=3 -serial chardev:jobs -device virtio-rng-pci "\${@:6}" \\
   -virtfs local,mount_tag=host,path=/,security_model=none,multidevs=remap,readonly=on \\
   -virtfs "local,mount_tag=shared,path=$directory,security_model=none" \\
   -netdev "tap,id=net,ifname=$tap,script=no,downscript=no" -device virtio-net-pci,netdev=net,romfile= </dev/null &
@@ -106,7 +108,7 @@ export class Guest {
   readonly #waiting = new Map<number, (code: number | null) => void>();
   #jobCount = 0;
 
-  private constructor({ modules = [], namespace, memoryMiB = 512 }: GuestOptions) {
+  private constructor({ modules = [], namespace, memoryMiB = 512, hardware = [] }: GuestOptions) {
     // RFC 2544 reserves these addresses for tests.
     const [third, fourth] = [randomInt(256), 4 * randomInt(64)];
     this.hostAddress = `198.19.${third}.${fourth + 1}`;
@@ -115,7 +117,7 @@ export class Guest {
     writeFileSync(join(this.directory, "init"), initScript(this, modules), { mode: 0o755 });
     // "ip netns exec" would copy the mounts of other tests, and keep them alive after their umount.
     const inside = namespace === undefined ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
-    const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`, image];
+    const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`, image, ...hardware];
     this.#child = spawn("env", [...inside, "bash", "-c", hostScript, "guest", ...args], {
       stdio: ["pipe", "ignore", "ignore", "pipe"],
       detached: true,
