@@ -130,7 +130,7 @@ async function viewer({ browser, page, cfs, paste }: Desk): Promise<void> {
   for (const [name, text] of Object.entries({ Servers: "n1d1", Snapshots: "Deleting", Policies: "quota.inodes", Access: "20,000/s" })) {
     await visit(other, name);
     await other.getByText(text).first().waitFor();
-    expect(await other.locator("button.action").count(), name).toBe(0);
+    expect(await other.locator("button.action", { hasNotText: "Locate" }).count(), name).toBe(0);
   }
   const statuses = await other.evaluate(
     (names) => {

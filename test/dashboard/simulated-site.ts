@@ -8,7 +8,7 @@ import { mock } from "node:test";
 import { assert, CfsError, ownVersion, pause, silentLogger, systemClock, smallBudget, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
-import { NodeCalls } from "@cfs/testkit/scale";
+import { DiskRegistry, NodeCalls } from "@cfs/testkit/scale";
 import {
   DashboardSite,
   HttpServer,
@@ -73,8 +73,9 @@ function connectNodes({ servers }: SimCluster, engine: OpenEngine, clock: Clock)
 /** What a simulated server does not have. */
 function absentParts(engine: OpenEngine): object {
   const now = new StandInNodes(engine).report(engine.shards.team.self, 0);
+  const registry = new DiskRegistry({ self: engine.shards.team.self, open: [], clock: systemClock(), logger });
   return {
-    upkeep: { ownReport: { now, answer: async () => now }, driveSet: { silentMs: null } },
+    upkeep: { disks: { registry }, ownReport: { now, answer: async () => now }, driveSet: { silentMs: null } },
     catalog: { attach: () => nothing, ready: async () => null, state: { state: "off" } },
     sites: { attach: () => nothing, follow: async () => undefined, list: [], reasons: [], pid: 0 },
     io: { kind: "simulated", description: "", pool: { memory: new ArrayBuffer(0) } },

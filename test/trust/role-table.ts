@@ -8,12 +8,12 @@ const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin" | "none", readonly string[]>> = {
   all: words("enrol enrolByTicket enrolByIdentity renew keyring link nodeList loginBegin loginFinish logout"),
   viewer: words(`
-    status health events figures busyTimes space top driveList encryptionStatus maintenanceList workerList timeShow upgradeShow
+    status health events figures busyTimes space top driveList diskList encryptionStatus maintenanceList workerList timeShow upgradeShow
     hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
     policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
   `),
   operator: words(`
-    driveAdd driveRemove driveSet driveReplace scrub fsck fsckStop
+    driveAdd driveRemove driveSet driveReplace diskLight scrub fsck fsckStop
     nodeDrain maintenanceStart maintenanceStop rebalance workerStart
     preview rateSet tenantSet keyList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
@@ -22,7 +22,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
   `),
   admin: words(`
-    shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
+    shutdown safetySet diskAutoDrain nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve

@@ -25,6 +25,7 @@ export interface Ended {
 const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   setup: async () => (await import("./commands/setup.ts")).setupCommand,
   doctor: async () => (await import("./commands/doctor.ts")).doctorCommand,
+  disks: async () => (await import("./commands/disks.ts")).disksCommand,
   server: async () => (await import("./commands/server.ts")).serverCommand,
   mount: async () => (await import("./commands/mount.ts")).mountCommand,
   umount: async () => (await import("./commands/umount.ts")).umountCommand,

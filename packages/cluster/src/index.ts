@@ -4,6 +4,7 @@ export { enter } from "./enrolment.ts";
 export type { Enrolment, JoinOptions } from "./enrolment.ts";
 export type { Beat } from "./epoch-calls.ts";
 export type { EpochChange } from "./epoch-changes.ts";
+export { AutoDrain } from "./maintenance/auto-drain.ts";
 export { ClusterDrives } from "./maintenance/cluster-drives.ts";
 export type { MoveDetails } from "./maintenance/cluster-drives.ts";
 export { ClusterNodes } from "./maintenance/cluster-nodes.ts";

@@ -377,7 +377,8 @@ export class Node {
 
   get #ownFacts(): OwnFacts {
     const [replicas, { fatal }] = [this.#replicas, this];
-    const own = { drives: this.#upkeep.driveSet.list(), stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
+    const drives = this.#upkeep.driveSet.list().map((drive) => ({ ...drive, disks: this.#upkeep.disks.registry.disksOf(drive) }));
+    const own = { drives, stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
     const nodes: OwnFacts["nodes"] = () => nodesOf({ ...this.#view, replicas });
     return { ...own, hasCoordinator: replicas.leader !== 0, self: replicas.self, lostMajority: this.#lostMajority, nodes };
   }

@@ -6,6 +6,7 @@
 import { FileScan } from "@cfs/catalog";
 import type { Beat, Finding, PeerLinks, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import {
+  AutoDrain,
   ClusterDrives,
   ClusterNodes,
   CopyNeed,
@@ -32,6 +33,7 @@ import { previewCall } from "./admin/preview-call.ts";
 import { timeCalls } from "./admin/time-calls.ts";
 import { upgradeCalls } from "./admin/upgrade-calls.ts";
 import { Waits } from "./admin/waits.ts";
+import { diskCalls } from "./disks/disk-calls.ts";
 import type { Webhooks } from "./feed/webhooks.ts";
 import { browseCalls } from "./files/browse-calls.ts";
 import type { RestoreHost, RestorePorts } from "./files/restore-host.ts";
@@ -118,21 +120,24 @@ export async function openService(parts: ServiceParts, { startedMs }: ServiceOpt
 
   const book = new NodeBook(engine.shards.first);
   const need = new CopyNeed({ ...parts, engine, keeper });
-  const reports = new NodeReports({ ...parts, table: engine.table, self, need, ownReport: upkeep.ownReport, calls: nodeCalls });
+  const own = { ownReport: upkeep.ownReport, disks: upkeep.disks.registry };
+  const reports = new NodeReports({ ...parts, table: engine.table, self, need, ...own, calls: nodeCalls });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();
   const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });
   atStop("work on drives", () => drives.close());
+  const autoDrain = new AutoDrain({ ...parts, engine, drives, reports });
+  atStop("the automatic drain", () => autoDrain.close());
   const spreading = stack.adopt(new SpreadingKeeper({ ...parts, engine }), (open) => open.close());
   stack.adopt(keepMaintenance({ ...parts, book }), (looks) => looks.close());
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   const status = new NodeStatus(
-    { ...parts, engine, tier, drives, nodes, reports, keeper, open, upgrade },
+    { ...parts, engine, tier, drives, nodes, reports, keeper, open, upgrade, autoDrain },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
   const insight = openEpochInsight({ ...parts, engine, status, reports, keeper });
   atStop("the watch over the load", () => insight.close());
-  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns, spreading, upgrade };
+  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns, spreading, upgrade, autoDrain };
   const calls = openCalls(stack, { ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites, time: parts.time, upgrade }));
 }
@@ -141,6 +146,7 @@ type CallsParts = Omit<ServiceParts, "insight" | "drives"> &
   Omit<AdminParts, "pairs" | "policies"> & {
     readonly engine: RestorePorts & Ports<"outlook" | "others">;
     readonly turns: Serial;
+    readonly autoDrain: AutoDrain;
     readonly upgrade: Upgrade;
   };
 
@@ -154,6 +160,7 @@ function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls
     ...adminHandlers(parts),
     ...siteCalls(parts),
     ...maintenanceCalls(parts),
+    ...diskCalls(parts),
     ...previewCall(parts),
     ...timeCalls(parts.time),
     ...upgradeCalls(parts.upgrade),

@@ -5,6 +5,7 @@ import { hasNoNames, quickMs, reading } from "./definition.ts";
 import type { AdminCalls, Findings } from "./definition.ts";
 import { clientCalls } from "./client-calls.ts";
 import { directoryCalls } from "./directory-calls.ts";
+import { diskCalls } from "./disk-calls.ts";
 import { feedCalls } from "./feed-calls.ts";
 import { fileCalls } from "./file-calls.ts";
 import { fleetCalls } from "./fleet-calls.ts";
@@ -75,6 +76,7 @@ export const adminCalls: AdminCalls = {
   ...feedCalls,
   ...fileCalls,
   ...fleetCalls,
+  ...diskCalls,
   ...siteCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },

@@ -38,6 +38,7 @@ export const dashboardCalls: Calls<DashboardService> = { link: { role: "viewer",
 const maintenanceCalls: Calls<MaintenanceService> = {
   report: { role: "node" },
   openDrive: { role: "node" },
+  switchLight: { role: "node" },
   rotateKey: { role: "node" },
   convertContainer: { role: "node" },
   rebuild: { role: "node" },

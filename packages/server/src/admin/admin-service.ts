@@ -75,7 +75,7 @@ export interface AdminParts
 
 export function adminHandlers(
   parts: AdminParts,
-): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore" | "time" | "upgrade"}${string}`> {
+): Omit<ServingCalls, `${"disk" | "site" | "maintenance" | "preview" | "browse" | "restore" | "time" | "upgrade"}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);
 }
 

@@ -16,6 +16,8 @@ import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
+import { drivesWithDisks } from "./disk-health.ts";
+import type { DiskParts } from "./disk-health.ts";
 import { encryptionOf } from "./encryption-calls.ts";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived } from "./file-info.ts";
@@ -45,6 +47,7 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly upgrade: Pick<Upgrade, "report">;
   readonly sites: Pick<Sight, "reasons">;
   readonly drives: ClusterDrives;
+  readonly autoDrain: DiskParts["autoDrain"];
   readonly nodes: ClusterNodes;
   readonly findings: () => readonly Finding[];
   readonly reports: NodeReports;
@@ -150,27 +153,28 @@ export class NodeStatus {
 
   /** For the history. */
   sight(): Sight {
-    const { engine, drives, nodes, logger } = this.#parts;
+    const { engine, nodes, logger } = this.#parts;
     // The history looks all the time, which also keeps the metrics up to date.
     engine.outlook
       .refresh()
       .catch((reason: unknown) => logger.debug("the settings were not read", { reason: CfsError.from(reason).message }));
-    const scene = { servers: this.#servers, drives: drives.members, drains: nodes.drains, mounts: engine.sessions.sessions };
+    const scene = { servers: this.#servers, ...drivesWithDisks(this.#parts), drains: nodes.drains, mounts: engine.sessions.sessions };
     return { reasons: this.health().reasons, scene, isCurrent: engine.overview.isCurrent, space: this.fileSpace };
   }
 
   health(): Health {
-    const { engine, drives, reports, upkeep, replicas, open } = this.#parts;
+    const { engine, reports, upkeep, replicas, open } = this.#parts;
+    const { drives, leftDrives } = drivesWithDisks(this.#parts);
     const { stateCopies, stateCopiesWanted } = upkeep.ownReport.now;
     const { report } = engine.capacity;
     const { counts, summaries } = engine.overview;
-    const { records } = engine.table;
-    const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === records[index]?.id) ?? null;
+    const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === engine.table.records[index]?.id) ?? null;
     // Drives on one file system have one ballast between them.
     const withBallast = new Set(report.drives.filter((room) => (driveOf(room.drive)?.ballast.bytes ?? 0) > 0).map(({ device }) => device));
     return judgeHealth({
       ...this.#clusterFacts(),
-      drives: drives.members.map((drive) => ({
+      leftDrives,
+      drives: drives.map((drive) => ({
         ...drive,
         isFull: engine.table.isFull(drive.index),
         isSlow: summaries.some(({ slowDrives }) => slowDrives.includes(drive.index)),
@@ -217,7 +221,7 @@ export class NodeStatus {
       availableBytes: engine.capacity.availableBytes,
       rooms: report.drives.map((room) => {
         const drive = driveOf(room.drive);
-        return { ...room, path: drive?.path ?? "", hasBallast: drive === null || withBallast.has(room.device) };
+        return { ...room, path: drive?.path ?? "", driveId: drive?.driveId, hasBallast: drive === null || withBallast.has(room.device) };
       }),
       ...spaceFacts(engine),
       fileSpace: this.fileSpace,

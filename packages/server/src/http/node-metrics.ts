@@ -2,12 +2,13 @@
 import type { IndexState } from "@cfs/api";
 import { ownVersion, stretchOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import type { DriveSet, OwnEncryption } from "@cfs/drives";
+import type { DriveSet, OwnDisks, OwnEncryption } from "@cfs/drives";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import { validityOf } from "@cfs/trust";
 import type { MemoryParts } from "../admin/memory-details.ts";
+import { addDiskMetrics } from "./disk-metrics.ts";
 
 export interface NodeMetricsParts extends MemoryParts {
   readonly identity: { readonly node: number; readonly clusterId: string };
@@ -25,6 +26,7 @@ export interface NodeMetricsParts extends MemoryParts {
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
   readonly upkeep: {
     readonly driveSet: Pick<DriveSet, "silentMs">;
+    readonly disks: Pick<OwnDisks, "registry">;
     readonly rebuilder: { readonly rebuiltBytes: number; readonly summedBytes: number };
     readonly encryption: Pick<OwnEncryption, "drives">;
   };
@@ -44,6 +46,7 @@ export class NodeMetrics {
     set.addProcess();
     this.#addState();
     this.#addMemory();
+    addDiskMetrics(set, () => parts.upkeep.disks.registry.of(parts.identity.node));
     set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));
     set.counter(
       "cfs_rebuilt_here_bytes_total",
