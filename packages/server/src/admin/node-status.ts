@@ -22,7 +22,7 @@ import { encryptionOf } from "./encryption-calls.ts";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
-import type { Health } from "./health.ts";
+import type { Health, HealthFacts } from "./health.ts";
 import { memoryDetails } from "./memory-details.ts";
 import type { MemoryParts } from "./memory-details.ts";
 import { numberReasons, numberShares } from "./number-health.ts";
@@ -197,11 +197,7 @@ export class NodeStatus {
       self: replicas.self,
       darkServers: this.#dark.details?.servers ?? [],
       darkReasons: this.#dark.reasons,
-      epochReasons: epochReasons(this.epochs),
-      timeReasons: timeReasons(this.#parts.time.report),
-      upgradeReasons: upgradeReasons(this.#parts.upgrade.report),
-      noticeReasons: this.#parts.notices.reasons,
-      siteReasons: this.#parts.sites.reasons,
+      ...this.#reasonsOfParts(),
       storageReasons: storageReasons(engine),
       numberReasons: numberReasons(numberShares(engine)),
       tierWarnings: this.tier?.warnings ?? [],
@@ -233,6 +229,17 @@ export class NodeStatus {
       silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),
     });
+  }
+
+  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site"}Reasons`> {
+    const { time, upgrade, notices, sites } = this.#parts;
+    return {
+      epochReasons: epochReasons(this.epochs),
+      timeReasons: timeReasons(time.report),
+      upgradeReasons: upgradeReasons(upgrade.report),
+      noticeReasons: notices.reasons,
+      siteReasons: sites.reasons,
+    };
   }
 
   get #servers(): ClusterFacts["servers"] {

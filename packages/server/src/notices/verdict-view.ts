@@ -8,7 +8,7 @@ import type { ReasonCode, Sight } from "../admin/reasons.ts";
 
 const codes = (...all: readonly ReasonCode[]): readonly string[] => all;
 
-const losses = codes("drive-lost", "drive-suspect", "drives-silent", "server-down", "server-silent", "domain-down");
+const losses = codes("drive-lost", "drive-failing", "drive-suspect", "drives-silent", "server-down", "server-silent", "domain-down");
 /** A loss leaves these behind for a while. */
 const aftermath = codes("data-degraded", "data-at-risk", "repair-waits", "server-behind", "no-spare-server", "state-copies", "not-checked");
 const passing = [...aftermath, ...codes("server-overloaded", "latency-missed", "site-lag", failingCode)];
@@ -27,7 +27,9 @@ function findingsOf({ level, head, consequences }: Problem): Finding[] {
 }
 
 /** For the coordinator. */
-export function clusterView({ reasons, scene, isCurrent }: Omit<Sight, "space">): View {
+export function clusterView({ reasons: given, scene, isCurrent }: Omit<Sight, "space">): View {
+  // An automatic drain can end before its warning is sent, and somebody must still pull the disk.
+  const reasons = given.map((one) => (one.code === "drive-retired" ? { ...one, level: "warning" } : one));
   const endOf = (trouble: Trouble): string | null => {
     const { code, subject } = trouble;
     if (code === outage.code) return "the servers have a majority and serve again";
