@@ -25,6 +25,8 @@ export type { Supervised } from "./resumed-session.ts";
 export type { Block, Miss, OpenWhole, Placing } from "./cache/block-store.ts";
 export type { CacheOptions, CacheStatus } from "./cache/cache-options.ts";
 export { BlockCache } from "./cache/block-cache.ts";
+export { Warmup } from "./cache/warmup.ts";
+export type { WarmupParts, WarmupProgress, WarmupResult } from "./cache/warmup.ts";
 export { MemoryStore } from "./cache/memory-store.ts";
 export { checkCacheDirectory, openDiskStore } from "./cache/disk-store.ts";
 export type { DiskStore } from "./cache/disk-store.ts";

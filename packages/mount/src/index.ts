@@ -13,4 +13,4 @@ export type { CacheMode, Mounted, MountOptions } from "./mount.ts";
 export type { Restored, TrashProgress } from "@cfs/client";
 export type { TrashItem, TrashListed, TrashTotals } from "./trash/trash-methods.ts";
 export type { CachePin } from "./calls/cache-methods.ts";
-export type { WarmupProgress, WarmupResult } from "./calls/warmup.ts";
+export type { WarmupProgress, WarmupResult } from "@cfs/client";

@@ -5,13 +5,12 @@
  * a cache mean the same by it.
  */
 import { join } from "node:path";
-import type { BlockCache, ConnectedVfs } from "@cfs/client";
+import { Warmup } from "@cfs/client";
+import type { BlockCache, ConnectedVfs, WarmupParts } from "@cfs/client";
 import { CfsError, shownText } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { tenantPrefix } from "../tenant-paths.ts";
 import type { CallMethods, MountCall } from "./mount-call.ts";
-import { Warmup } from "./warmup.ts";
-import type { WarmupParts } from "./warmup.ts";
 
 export interface CachePin {
   readonly clusterId: string;

@@ -4,12 +4,17 @@
  * Invariant: it opens each file as its caller. A tree that cannot fit evicts and unpins nothing.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { ApplyResult, BlockCache } from "@cfs/client";
 import { CfsError, formatBytes } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Attributes, BrowsingVfs, Vfs } from "@cfs/vfs";
+import type { ApplyResult, Attributes, BrowsingVfs, Caller, Vfs } from "@cfs/vfs";
+import type { BlockCache } from "./block-cache.ts";
 import { FileWalk, visitsMax } from "./file-walk.ts";
-import type { MountCall } from "./mount-call.ts";
+
+export interface WarmupCall {
+  readonly caller: Caller;
+  readonly signal: AbortSignal;
+  readonly progress: (value: WarmupProgress) => void;
+}
 
 export interface WarmupParts {
   /** As the kernel sees it: its root is the top of the mount. */
@@ -44,7 +49,7 @@ const retriesOfFileMax = 20;
 
 export class Warmup {
   readonly #parts: WarmupParts;
-  readonly #call: MountCall;
+  readonly #call: WarmupCall;
   readonly #pin: string | undefined;
   readonly #full = new AbortController();
   readonly #signal: AbortSignal;
@@ -54,7 +59,7 @@ export class Warmup {
   /** For all files together, so that many unsettled ones take no longer than a few. */
   #retriesLeft = visitsMax * retriesOfFileMax;
 
-  constructor(parts: WarmupParts, call: MountCall, pin: string | undefined) {
+  constructor(parts: WarmupParts, call: WarmupCall, pin: string | undefined) {
     this.#parts = parts;
     this.#call = call;
     this.#pin = pin;
