@@ -25,6 +25,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   session: ["core", "namespace", "rpc", "vfs"],
   fuse: ["core", "native", "vfs"],
   client: ["core", "metrics", "native", "trust", "storage", "rpc", "api", "vfs", "session"],
+  library: ["core", "trust", "api", "vfs", "client"],
   sites: ["core", "trust", "namespace", "rpc", "api", "vfs", "client"],
   drives: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session"],
   engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],

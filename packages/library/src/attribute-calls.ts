@@ -1,0 +1,52 @@
+/** The calls that read and change attributes by a path. */
+import type { InodeNumber } from "@cfs/core";
+import type { AttributeChange, Attributes } from "@cfs/vfs";
+import type { NodeCalls, Path } from "./api.ts";
+import { integerOf, modeOf, ownerChange, timesChange } from "./arguments.ts";
+import type { Calls } from "./calls.ts";
+import type { PathWalk } from "./path-walk.ts";
+import { statsAs } from "./stats.ts";
+
+export async function changeAttributes(calls: Calls, ino: InodeNumber, change: AttributeChange): Promise<void> {
+  const { vfs, caller } = calls;
+  await calls.pace();
+  await vfs.setAttributes(ino, { ...change, mustOwnSetId: change.killSetId === true && caller.uid !== 0 }, caller);
+}
+
+/** A lookup may only estimate the allocated bytes. */
+export async function exactAttributes({ vfs }: Calls, walk: PathWalk, path: string, follows: boolean): Promise<Attributes> {
+  return (await vfs.getAttributes((await walk.find(path, follows)).attributes.ino, true)).attributes;
+}
+
+type AttributeCall = "stat" | "lstat" | "statfs" | "access" | "chmod" | "chown" | "lchown" | "utimes" | "lutimes";
+
+export function attributeCalls(calls: Calls): Pick<NodeCalls, AttributeCall> {
+  const { vfs, caller } = calls;
+  const stat = (syscall: string, follows: boolean): NodeCalls["stat"] =>
+    ((path: Path, options?: { bigint?: boolean }) =>
+      calls.at(syscall, path, async (walk, bytes) =>
+        statsAs(await exactAttributes(calls, walk, bytes, follows), options),
+      )) as NodeCalls["stat"];
+  const change = (syscall: string, path: Path, follows: boolean, wanted: AttributeChange): Promise<void> =>
+    calls.at(syscall, path, async (walk, bytes) => changeAttributes(calls, (await walk.find(bytes, follows)).attributes.ino, wanted));
+  return {
+    stat: stat("stat", true),
+    lstat: stat("lstat", false),
+    statfs: (path) =>
+      calls.at("statfs", path, async (walk, bytes) => {
+        const { blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree } = await vfs.statistics(
+          (await walk.find(bytes)).attributes.ino,
+        );
+        return { bsize: blockSizeBytes, blocks, bfree: blocksFree, bavail: blocksAvailable, files, ffree: filesFree };
+      }),
+    access: (path, mode) =>
+      calls.at("access", path, async (walk, bytes) =>
+        vfs.access((await walk.find(bytes)).attributes.ino, integerOf("mode", mode ?? 0, 0, 7), caller),
+      ),
+    chmod: async (path, mode) => change("chmod", path, true, { mode: modeOf(mode) }),
+    chown: async (path, uid, gid) => change("chown", path, true, ownerChange(uid, gid)),
+    lchown: async (path, uid, gid) => change("lchown", path, false, ownerChange(uid, gid)),
+    utimes: async (path, atime, mtime) => change("utime", path, true, timesChange(atime, mtime)),
+    lutimes: async (path, atime, mtime) => change("lutime", path, false, timesChange(atime, mtime)),
+  };
+}

@@ -1,0 +1,98 @@
+/**
+ * What each call of a connection passes through.
+ *
+ * Invariants: no call begins after `end`. No call uses the cache before the leases were checked. A
+ * loop of calls that the cache answers still lets the event loop run: otherwise the session would
+ * answer no recall, and other clients would wait.
+ */
+import { setImmediate } from "node:timers/promises";
+import { CfsError } from "@cfs/core";
+import type { Awaitable, Caller, Vfs } from "@cfs/vfs";
+import type { Path } from "./api.ts";
+import { pathBytes } from "./arguments.ts";
+import { hasCode, nodeError } from "./node-errors.ts";
+import type { Subject } from "./node-errors.ts";
+import { PathWalk } from "./path-walk.ts";
+
+export interface CallsParts {
+  readonly vfs: Vfs;
+  /** It has its groups, so the vfs judges all that it does. */
+  readonly caller: Caller;
+  readonly umask: number;
+  readonly checkLeases: () => void;
+}
+
+const turnMs = 2;
+const walksMax = 64;
+
+export class Calls {
+  readonly vfs: Vfs;
+  readonly caller: Caller;
+  readonly umask: number;
+  readonly #checkLeases: () => void;
+  readonly #ending = new AbortController();
+  readonly #idle = Promise.withResolvers<void>();
+  #runningCount = 0;
+  /** Resolves at the next turn of the event loop. Null if no call has come since the last. */
+  #turn: Promise<void> | null = null;
+  #turnDueMs = 0;
+
+  constructor(parts: CallsParts) {
+    this.vfs = parts.vfs;
+    this.caller = parts.caller;
+    this.umask = parts.umask;
+    this.#checkLeases = parts.checkLeases;
+  }
+
+  get ending(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  /** Await it before each step of a call. */
+  pace(): Awaitable<void> {
+    if (this.#turn === null) {
+      this.#turnDueMs = performance.now() + turnMs;
+      this.#turn = setImmediate().then(() => void (this.#turn = null));
+    } else if (performance.now() > this.#turnDueMs) return this.#turn.then(this.#checkLeases);
+    return this.#checkLeases();
+  }
+
+  async run<Result>(subject: Subject, work: () => Awaitable<Result>): Promise<Result> {
+    this.#runningCount++;
+    try {
+      if (this.ending.aborted) throw new CfsError("BAD_HANDLE", "the connection is closed");
+      return await work();
+    } catch (reason) {
+      throw nodeError(reason, subject);
+    } finally {
+      if (--this.#runningCount === 0 && this.ending.aborted) this.#idle.resolve();
+    }
+  }
+
+  /** As a kernel, it walks again if another client has just removed what the walk had found. */
+  async walk<Result>(work: (walk: PathWalk) => Awaitable<Result>): Promise<Result> {
+    for (let count = 1; ; count++) {
+      await this.pace();
+      const walk = new PathWalk(this.vfs, this.caller);
+      try {
+        return await work(walk);
+      } catch (reason) {
+        if (count === walksMax || !hasCode(reason, "STALE_HANDLE")) throw reason;
+      } finally {
+        walk.end();
+      }
+    }
+  }
+
+  /** A whole call that has one path, and makes at most one change. */
+  at<Result>(syscall: string, path: Path, work: (walk: PathWalk, bytes: string) => Awaitable<Result>): Promise<Result> {
+    return this.run([syscall, path], () => this.walk((walk) => work(walk, pathBytes(path))));
+  }
+
+  /** Resolves when the calls under way have ended. */
+  end(): Promise<void> {
+    this.#ending.abort();
+    if (this.#runningCount === 0) this.#idle.resolve();
+    return this.#idle.promise;
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Resolves paths as a kernel does for a mount (path_resolution(7)). It caches nothing: the vfs
+ * does, under its leases. Paths have one character for each byte.
+ *
+ * Invariant: `end` gives back each lookup. Until then, no inode on the way is reaped.
+ */
+import { constants } from "node:fs";
+import { CfsError, rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Attributes, Caller, Entry, Vfs } from "@cfs/vfs";
+import { hasCode } from "./node-errors.ts";
+
+/** The last name of a path, which need not exist. */
+export interface Place {
+  readonly parent: InodeNumber;
+  /** The path of the parent, without links and dots. */
+  readonly way: readonly Name[];
+  /** Empty for the root. */
+  readonly name: Name;
+  readonly hasSlash: boolean;
+}
+
+export interface Found extends Place {
+  readonly attributes: Attributes;
+}
+
+const linksMax = 40;
+const stickyAndOpen = 0o1002;
+const root = { parent: rootInode, way: [] } as const;
+
+export function isOrdinary({ name }: Place): boolean {
+  return name !== "" && name !== "." && name !== "..";
+}
+
+export function realNames(place: Place): readonly Name[] {
+  return isOrdinary(place) ? [...place.way, place.name] : place.name === ".." ? place.way.slice(0, -1) : place.way;
+}
+
+export function mustBeDirectory({ kind }: Attributes): void {
+  if (kind !== "directory") throw new CfsError("NOT_DIRECTORY", `the path leads through a ${kind}`);
+}
+
+export class PathWalk {
+  readonly #vfs: Vfs;
+  readonly #caller: Caller;
+  readonly #held: InodeNumber[] = [];
+  #linkCount = 0;
+
+  constructor(vfs: Vfs, caller: Caller) {
+    this.#vfs = vfs;
+    this.#caller = caller;
+  }
+
+  /** Takes over the lookup that came with the entry. */
+  hold({ attributes }: Entry): Attributes {
+    this.#held.push(attributes.ino);
+    return attributes;
+  }
+
+  /** Hands a lookup over to the caller. False for the root, which needs none. */
+  keep(ino: InodeNumber): boolean {
+    const at = this.#held.lastIndexOf(ino);
+    return at >= 0 && this.#held.splice(at, 1).length > 0;
+  }
+
+  /** The caller may search the parent of the result. */
+  async place(path: string): Promise<Place> {
+    this.#linkCount = 0;
+    const place = await this.#place(path, root);
+    if (place.name !== "") await this.#vfs.access(place.parent, constants.X_OK, this.#caller);
+    return place;
+  }
+
+  async find(path: string, follows: boolean = true): Promise<Found> {
+    this.#linkCount = 0;
+    return this.#resolve(await this.#place(path, root), follows, false);
+  }
+
+  /** Null if the name is missing. It follows no link. */
+  async peek(place: Place): Promise<Attributes | null> {
+    try {
+      return await this.lookup(place);
+    } catch (reason) {
+      if (hasCode(reason, "NOT_FOUND")) return null;
+      throw reason;
+    }
+  }
+
+  /** `mayLag`: the times and counts of a directory do not matter, so its writers can go on. */
+  async lookup({ parent, name }: Place, mayLag: boolean = true): Promise<Attributes> {
+    if (name !== "" && name !== ".") return this.hold(await this.#vfs.lookup(parent, name, this.#caller, mayLag));
+    if (name === ".") await this.#vfs.access(parent, constants.X_OK, this.#caller);
+    return (await this.#vfs.getAttributes(parent, false, () => mayLag)).attributes;
+  }
+
+  /** Where the link at `place` points. */
+  async follow(place: Place, link: Attributes): Promise<Place> {
+    if (++this.#linkCount > linksMax) throw new CfsError("SYMLINK_LOOP", `the path leads through more than ${linksMax} symbolic links`);
+    if (link.uid !== this.#caller.uid) {
+      // As with fs.protected_symlinks, which distributions turn on.
+      const { mode, uid } = (await this.#vfs.getAttributes(place.parent, false, () => true)).attributes;
+      if ((mode & stickyAndOpen) === stickyAndOpen && uid !== link.uid)
+        throw new CfsError("ACCESS_DENIED", "the link is another user's, and lies in a sticky directory that all may write");
+    }
+    const next = await this.#place(Buffer.from(await this.#vfs.readSymlink(link.ino)).toString("latin1"), place);
+    return place.hasSlash ? { ...next, hasSlash: true } : next;
+  }
+
+  end(): void {
+    for (const ino of this.#held.splice(0)) this.#vfs.forget(ino, 1);
+  }
+
+  async #place(path: string, from: Pick<Place, "parent" | "way">): Promise<Place> {
+    let { parent, way } = path.startsWith("/") ? root : from;
+    const names = path.split("/").filter(Boolean) as Name[];
+    const last = names.pop() ?? ("" as Name);
+    for (const name of names) {
+      const found = await this.#resolve({ parent, way, name, hasSlash: true }, true, true);
+      [parent, way] = [found.attributes.ino, realNames(found)];
+    }
+    return { parent, way, name: last, hasSlash: path.endsWith("/") };
+  }
+
+  async #resolve(place: Place, follows: boolean, mayLag: boolean): Promise<Found> {
+    const { parent, way, name, hasSlash } = place;
+    const attributes = await this.lookup(place, mayLag);
+    if (attributes.kind === "symlink" && (follows || hasSlash)) return this.#resolve(await this.follow(place, attributes), true, mayLag);
+    if (hasSlash) mustBeDirectory(attributes);
+    return { parent, way, name, hasSlash, attributes };
+  }
+}
