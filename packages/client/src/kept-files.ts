@@ -67,7 +67,14 @@ export interface Keeping {
 export function keepChanges(logger: Logger): Keeping | null {
   try {
     const path = newPath();
-    return keepChangesIn(SharedMemory.create(`${path}.new`, keptMemoryBytes), path);
+    const shared = SharedMemory.create(`${path}.new`, keptMemoryBytes);
+    const keeping = keepChangesIn(shared, path);
+    const end = (): void => {
+      keeping.end();
+      // A program goes on after its connection, and the map stays until it is collected.
+      shared.release(0, keptMemoryBytes);
+    };
+    return { ...keeping, end };
   } catch (reason) {
     logger.warn("changes on their way do not outlive this process", { reason: CfsError.from(reason).message });
     return null;
