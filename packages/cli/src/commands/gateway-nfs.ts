@@ -35,6 +35,7 @@ A configuration file:
     ssd: { type: disk, path: /var/lib/cfs-nfs }
     cloud: { type: s3, url: "s3://bucket/nfs" }
     main: { type: cluster, server: "10.0.0.5:9400" }
+    own: { type: module, path: sqlite-store.ts, options: { file: nfs.db } }
   shares:
     - { name: /photos, directory: /srv/photos, read-only: true, allow: [192.168.1.0/24] }
     - { name: /scratch, metadata: ram }

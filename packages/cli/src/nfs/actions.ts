@@ -113,7 +113,9 @@ export async function check(file: string, ui: Ui): Promise<void> {
   } catch (reason) {
     named(reason);
   }
-  ui.result({ ...config, stores: Object.fromEntries(config.stores) }, () => {
+  // The options of a module may have passwords.
+  const stores = [...config.stores].map(([name, store]) => [name, { ...store, options: undefined }] as const);
+  ui.result({ ...config, stores: Object.fromEntries(stores) }, () => {
     ui.table(
       ["share", "access", "squash", "durability", "clients", "shows"],
       config.shares.map((share) => [

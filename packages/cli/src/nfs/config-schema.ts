@@ -21,7 +21,10 @@ import {
 } from "./values.ts";
 import type { Listen } from "./values.ts";
 
-export type StoreEntry = { readonly type: "memory"; readonly size: number } | Exclude<StoreConfig, { readonly type: "memory" }>;
+export type StoreEntry =
+  | { readonly type: "memory"; readonly size: number }
+  | Omit<Extract<StoreConfig, { readonly type: "module" }>, "directory">
+  | Exclude<StoreConfig, { readonly type: "memory" | "module" }>;
 
 export interface ShareEntry {
   readonly name: string;
@@ -102,8 +105,13 @@ const store = z.discriminatedUnion(
       type: z.literal("cluster"),
       server: parsed(parseServers).prefault("127.0.0.1:9400").describe("HOST:PORT, or several with commas."),
     }),
+    keys({
+      type: z.literal("module"),
+      path: parsed(uncheckedPath).describe("A JavaScript or TypeScript file whose default export opens a store of your own."),
+      options: z.record(z.string(), z.unknown(), "expected keys with values").default({}).describe("The module gets them as they are."),
+    }),
   ],
-  "expected a store with the type memory, disk, s3 or cluster",
+  "expected a store with the type memory, disk, s3, cluster or module",
 );
 
 const share = keys({

@@ -113,6 +113,7 @@ function pathAt(base: string, text: string): string {
 
 function storeOf(store: StoreEntry, base: string): StoreConfig {
   if (store.type === "memory") return { type: "memory", sizeBytes: store.size };
+  if (store.type === "module") return { ...store, path: pathAt(base, store.path), directory: base };
   return store.type === "disk" ? { type: "disk", path: pathAt(base, store.path) } : store;
 }
 
@@ -158,7 +159,7 @@ function sourceOf(
   const types = [metadataType, contentType];
   return {
     source: { metadata, content, path },
-    level: types.includes("memory") ? "memory" : types.includes("disk") ? "local" : "replicated",
+    level: types.includes("memory") ? "memory" : types.includes("disk") || types.includes("module") ? "local" : "replicated",
   };
 }
 

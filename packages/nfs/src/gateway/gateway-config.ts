@@ -5,6 +5,7 @@ import type { CacheOptions } from "@cfs/client";
 import type { ServerAddress } from "@cfs/rpc";
 import type { Flavor } from "../kerberos/flavors.ts";
 import type { KerberosConfig } from "../kerberos/kerberos-config.ts";
+import type { StoreSettings } from "../module/store-api.ts";
 
 export type StoreConfig =
   | { readonly type: "memory"; readonly sizeBytes: number }
@@ -16,6 +17,7 @@ export type StoreConfig =
       readonly region?: string | undefined;
       readonly profile?: string | undefined;
     }
+  | ({ readonly type: "module"; readonly path: string } & StoreSettings)
   | { readonly type: "cluster"; readonly server: ServerAddress };
 
 export interface ShareConfig {

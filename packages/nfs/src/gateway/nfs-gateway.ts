@@ -51,6 +51,7 @@ const pollMicros = 300;
 /** Throws what is wrong with the directories of a configuration. It changes nothing. */
 export function checkPlaces({ stores, shares, stateDirectory, cache }: GatewayConfig): void {
   for (const store of stores.values()) if (store.type === "disk") checkStoreDirectory(store.path);
+  for (const store of stores.values()) if (store.type === "module") checkModule(store.path, shares);
   for (const { source } of shares) {
     if (!("directory" in source)) continue;
     const path = source.directory;
@@ -70,6 +71,20 @@ export function checkPlaces({ stores, shares, stateDirectory, cache }: GatewayCo
         details: { next: "keep the state outside of the share: --state DIRECTORY" },
       });
     }
+  }
+}
+
+/** It does not run the module. */
+function checkModule(path: string, shares: GatewayConfig["shares"]): void {
+  if (!existsSync(path) || !statSync(path).isFile()) {
+    const next = 'give "path" the JavaScript or TypeScript file of the store';
+    throw new CfsError("NOT_FOUND", `the module ${path} is no file`, { details: { next } });
+  }
+  for (const { source, isReadOnly, name } of shares) {
+    if (isReadOnly || !("directory" in source) || !existsSync(source.directory) || !leadsThrough(path, realpathSync(source.directory)))
+      continue;
+    const next = "keep the module outside of the share";
+    throw new CfsError("INVALID", `clients of ${name} could change ${path}, which the gateway runs`, { details: { next } });
   }
 }
 

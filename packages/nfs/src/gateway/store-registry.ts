@@ -27,6 +27,7 @@ import { VfsTree } from "../shares/vfs-tree.ts";
 import { ClusterFiles } from "../store/cluster-files.ts";
 import { ClusterStore } from "../store/cluster-store.ts";
 import { LocalStore } from "../store/local-store.ts";
+import { loadStoreModule, ModuleStore } from "../store/module-store.ts";
 import type { NamedStore } from "../store/named-store.ts";
 import { PackReader } from "../store/pack-reader.ts";
 import { StoreRemote } from "../store/store-remote.ts";
@@ -108,12 +109,13 @@ export class StoreRegistry {
   }
 
   #store(name: string): Promise<NamedStore> {
+    return once(this.#stores, name, async () => this.#parts.owner.use(await this.#openStore(name)));
+  }
+
+  async #openStore(name: string): Promise<NamedStore> {
     const config = this.#config.stores.get(name) as StoreConfig;
-    return once(this.#stores, name, async () =>
-      this.#parts.owner.use(
-        await (config.type === "cluster" ? this.#openClusterStore(name, config.server) : LocalStore.open(this.#parts, config)),
-      ),
-    );
+    if (config.type === "module") return ModuleStore.open(this.#parts, config, await loadStoreModule(config.path));
+    return config.type === "cluster" ? this.#openClusterStore(name, config.server) : LocalStore.open(this.#parts, config);
   }
 
   async #openClusterStore(name: string, server: ServerAddress): Promise<ClusterStore> {

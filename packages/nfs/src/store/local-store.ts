@@ -23,7 +23,7 @@ import { foldersIn, packsIn, packsInMemory } from "./pack-store.ts";
 import type { PackFolders, PackStore } from "./pack-store.ts";
 import { packBytes } from "./packs.ts";
 
-type LocalConfig = Exclude<StoreConfig, { type: "cluster" }>;
+type LocalConfig = Exclude<StoreConfig, { type: "cluster" | "module" }>;
 
 interface LocalStoreParts {
   readonly clock: Clock;
