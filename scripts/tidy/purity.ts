@@ -46,7 +46,20 @@ const waitingScans = new Set(
 );
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */
 const waitingFolders: readonly string[] = ["packages/namespace/src/kv/", "packages/namespace/src/check/"];
-const rootPackages = new Set(["server", "client", "mount", "smb", "csi", "pool", "cli", "dashboard", "traces", "testkit", "native"]);
+const rootPackages = new Set([
+  "server",
+  "client",
+  "library",
+  "mount",
+  "smb",
+  "csi",
+  "pool",
+  "cli",
+  "dashboard",
+  "traces",
+  "testkit",
+  "native",
+]);
 /** In the testkit, but a run there is a function of commit and seed. */
 const simulator = "packages/testkit/src/sim/";
 const bannedMembers: Readonly<Record<string, readonly string[]>> = {

@@ -7,7 +7,7 @@
 import type { ReadStream, WriteStream } from "node:fs";
 
 export interface ConnectOptions {
-  /** HOST:PORT, or several with commas. Default: those of the token, CFS_SERVER, or this machine. */
+  /** HOST:PORT, or several with commas. Default: by the token, CFS_SERVER, or this machine. */
   readonly server?: string | undefined;
   /** From `cfs admin token create --client`. Without one, the user's own certificate counts. */
   readonly token?: string | undefined;
@@ -190,7 +190,7 @@ export interface FileRange {
 }
 
 export interface ReadFilesOptions extends Abortable {
-  /** Gives memory of at least that size to an item without a buffer. What it throws fails the item. */
+  /** Gives at least so much memory to an item without a buffer. Its error fails the item. */
   readonly allocate?: ((sizeBytes: number, index: number) => Uint8Array | Promise<Uint8Array>) | undefined;
 }
 
@@ -316,7 +316,7 @@ export interface FileSystem extends NodeCalls, AsyncDisposable {
   warmup(path: Path, options?: Abortable): Promise<Warmed>;
   /** What any client changes below a path. No change after the promise has resolved is missed. */
   changes(path: Path, options?: ChangesOptions): Promise<Changes>;
-  /** These three need the roles that `cfs admin snapshot` needs. */
+  /** These three need a certificate with the grant `admin` or `manage:PATH`. */
   createSnapshot(path: string, name: string): Promise<Snapshot>;
   listSnapshots(): Promise<Snapshot[]>;
   deleteSnapshot(name: string): Promise<void>;

@@ -47,7 +47,10 @@ export function textOf(name: string, value: unknown, bytesMax: number = pathByte
 }
 
 export function flagsOf(flags: unknown): number {
-  if (typeof flags === "number") return integerOf("flags", flags, 0, 2 ** 31 - 1);
+  if (typeof flags === "number") {
+    if ((flags & O_WRONLY) !== 0 && (flags & O_RDWR) !== 0) throw new CfsError("INVALID", "O_WRONLY and O_RDWR exclude each other");
+    return integerOf("flags", flags, 0, 2 ** 31 - 1);
+  }
   if (typeof flags !== "string" || !/^(?:[rwa]|[ra]s|s[ra]|[wa]x|x[wa])\+?$/.test(flags))
     throw argumentError("ERR_INVALID_ARG_VALUE", "flags", 'a number or a text such as "r", "w+" or "ax"', flags);
   const of = (letter: string, bits: number): number => (flags.includes(letter) ? bits : 0);
@@ -70,7 +73,7 @@ export function lengthOf(length: unknown = 0): number {
   return Math.max(0, integerOf("length", length, Number.MIN_SAFE_INTEGER));
 }
 
-function timeOf(name: string, time: unknown): Time {
+export function timeOf(name: string, time: unknown): Time {
   // Node takes a negative number for the present.
   if (typeof time === "number" && time < 0 && Number.isFinite(time)) return timeOf(name, new Date());
   const seconds = isDate(time) ? time.getTime() / 1000 : typeof time === "string" ? Number(time) : time;

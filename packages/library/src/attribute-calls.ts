@@ -1,21 +1,35 @@
 /** The calls that read and change attributes by a path. */
+import { unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { AttributeChange, Attributes } from "@cfs/vfs";
-import type { NodeCalls, Path } from "./api.ts";
+import type { AttributeChange, Attributes, FileSystemStatistics } from "@cfs/vfs";
+import type { NodeCalls, Path, StatFs } from "./api.ts";
 import { integerOf, modeOf, ownerChange, timesChange } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
 import type { PathWalk } from "./path-walk.ts";
 import { statsAs } from "./stats.ts";
 
+const capabilityName = "security.capability";
+
+/** A kernel does this at a truncation and a change of owners. At a write, the vfs does. */
+export async function dropCapability({ vfs, caller }: Calls, ino: InodeNumber): Promise<void> {
+  if (!(await vfs.listXattr(ino, caller)).includes(capabilityName)) return;
+  await unless(["NO_DATA"], () => vfs.removeXattr(ino, capabilityName, { ...caller, groups: null }));
+}
+
 export async function changeAttributes(calls: Calls, ino: InodeNumber, change: AttributeChange): Promise<void> {
   const { vfs, caller } = calls;
   await calls.pace();
   await vfs.setAttributes(ino, { ...change, mustOwnSetId: change.killSetId === true && caller.uid !== 0 }, caller);
+  if ((change.uid ?? change.gid) !== undefined) await dropCapability(calls, ino);
 }
 
 /** A lookup may only estimate the allocated bytes. */
 export async function exactAttributes({ vfs }: Calls, walk: PathWalk, path: string, follows: boolean): Promise<Attributes> {
   return (await vfs.getAttributes((await walk.find(path, follows)).attributes.ino, true)).attributes;
+}
+
+export function statFsOf({ blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree }: FileSystemStatistics): StatFs {
+  return { bsize: blockSizeBytes, blocks, bfree: blocksFree, bavail: blocksAvailable, files, ffree: filesFree };
 }
 
 type AttributeCall = "stat" | "lstat" | "statfs" | "access" | "chmod" | "chown" | "lchown" | "utimes" | "lutimes";
@@ -33,12 +47,7 @@ export function attributeCalls(calls: Calls): Pick<NodeCalls, AttributeCall> {
     stat: stat("stat", true),
     lstat: stat("lstat", false),
     statfs: (path) =>
-      calls.at("statfs", path, async (walk, bytes) => {
-        const { blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree } = await vfs.statistics(
-          (await walk.find(bytes)).attributes.ino,
-        );
-        return { bsize: blockSizeBytes, blocks, bfree: blocksFree, bavail: blocksAvailable, files, ffree: filesFree };
-      }),
+      calls.at("statfs", path, async (walk, bytes) => statFsOf(await vfs.statistics((await walk.find(bytes)).attributes.ino))),
     access: (path, mode) =>
       calls.at("access", path, async (walk, bytes) =>
         vfs.access((await walk.find(bytes)).attributes.ino, integerOf("mode", mode ?? 0, 0, 7), caller),

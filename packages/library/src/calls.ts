@@ -25,47 +25,58 @@ export interface CallsParts {
 const turnMs = 2;
 const walksMax = 64;
 
+/** What all callers of a connection share. */
+class Gate {
+  readonly ending: AbortController = new AbortController();
+  readonly idle: PromiseWithResolvers<void> = Promise.withResolvers();
+  runningCount = 0;
+  /** Resolves at the next turn of the event loop. Null if no call has come since the last. */
+  turn: Promise<void> | null = null;
+  turnDueMs = 0;
+}
+
 export class Calls {
   readonly vfs: Vfs;
   readonly caller: Caller;
   readonly umask: number;
   readonly #checkLeases: () => void;
-  readonly #ending = new AbortController();
-  readonly #idle = Promise.withResolvers<void>();
-  #runningCount = 0;
-  /** Resolves at the next turn of the event loop. Null if no call has come since the last. */
-  #turn: Promise<void> | null = null;
-  #turnDueMs = 0;
+  readonly #gate: Gate;
 
-  constructor(parts: CallsParts) {
+  constructor(parts: CallsParts, gate: Gate = new Gate()) {
     this.vfs = parts.vfs;
     this.caller = parts.caller;
     this.umask = parts.umask;
     this.#checkLeases = parts.checkLeases;
+    this.#gate = gate;
+  }
+
+  /** The same connection for another user. */
+  as(caller: Caller): Calls {
+    return new Calls({ vfs: this.vfs, caller, umask: this.umask, checkLeases: this.#checkLeases }, this.#gate);
   }
 
   get ending(): AbortSignal {
-    return this.#ending.signal;
+    return this.#gate.ending.signal;
   }
 
   /** Await it before each step of a call. */
   pace(): Awaitable<void> {
-    if (this.#turn === null) {
-      this.#turnDueMs = performance.now() + turnMs;
-      this.#turn = setImmediate().then(() => void (this.#turn = null));
-    } else if (performance.now() > this.#turnDueMs) return this.#turn.then(this.#checkLeases);
+    if (this.#gate.turn === null) {
+      this.#gate.turnDueMs = performance.now() + turnMs;
+      this.#gate.turn = setImmediate().then(() => void (this.#gate.turn = null));
+    } else if (performance.now() > this.#gate.turnDueMs) return this.#gate.turn.then(this.#checkLeases);
     return this.#checkLeases();
   }
 
   async run<Result>(subject: Subject, work: () => Awaitable<Result>): Promise<Result> {
-    this.#runningCount++;
+    this.#gate.runningCount++;
     try {
       if (this.ending.aborted) throw new CfsError("BAD_HANDLE", "the connection is closed");
       return await work();
     } catch (reason) {
       throw nodeError(reason, subject);
     } finally {
-      if (--this.#runningCount === 0 && this.ending.aborted) this.#idle.resolve();
+      if (--this.#gate.runningCount === 0 && this.ending.aborted) this.#gate.idle.resolve();
     }
   }
 
@@ -91,8 +102,8 @@ export class Calls {
 
   /** Resolves when the calls under way have ended. */
   end(): Promise<void> {
-    this.#ending.abort();
-    if (this.#runningCount === 0) this.#idle.resolve();
-    return this.#idle.promise;
+    this.#gate.ending.abort();
+    if (this.#gate.runningCount === 0) this.#gate.idle.resolve();
+    return this.#gate.idle.promise;
   }
 }

@@ -19,32 +19,34 @@ export interface Connection {
   readonly calls: Calls;
   readonly connected: ConnectedVfs;
   readonly browsing: BrowsingVfs;
+  readonly isReadOnly: boolean;
   readonly close: () => Promise<void>;
 }
 
 const optionNames: readonly string[] = ["server", "token", "home", "name", "readOnly", "umask", "cache", "log"];
-const cacheBytesMin = 64 << 20;
+const cacheBytesMin = 16 << 20;
+const cacheBytesMax = 100 * 2 ** 40;
 
 /** `process.umask()` sets it twice, and another thread could create a file in between. */
-function ownUmask(): number {
+export function ownUmask(): number {
   return Number.parseInt(/^Umask:\s*(\d+)/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1] ?? "022", 8);
 }
 
-function ownCaller(ids: IdRange | null): Caller {
+/** As in a mount, an id that the certificate does not grant becomes nobody. */
+export function grantedCaller(ids: IdRange | null, uid: number, gid: number, groups: readonly number[]): Caller {
   const isGranted = (id: number): boolean => ids === null || mayActAs(ids, id);
-  const [uid, gid, groups] = [process.geteuid?.() ?? nobodyId, process.getegid?.() ?? nobodyId, process.getgroups?.() ?? []];
-  return {
-    uid: isGranted(uid) ? uid : nobodyId,
-    gid: isGranted(gid) ? gid : nobodyId,
-    pid: process.pid,
-    groups: isGranted(uid) ? groups.filter(isGranted) : [],
-  };
+  const stored = (id: number): number => (isGranted(id) ? id : nobodyId);
+  return { uid: stored(uid), gid: stored(gid), pid: process.pid, groups: isGranted(uid) ? groups.filter(isGranted) : [] };
+}
+
+function ownCaller(ids: IdRange | null): Caller {
+  return grantedCaller(ids, process.geteuid?.() ?? nobodyId, process.getegid?.() ?? nobodyId, process.getgroups?.() ?? []);
 }
 
 function cacheOf({ cache }: ConnectOptions): CacheOptions | undefined {
   if (cache === undefined) return undefined;
   const directory = resolve(textOf("cache.directory", cache.directory));
-  const sizeBytes = integerOf("cache.sizeBytes", cache.sizeBytes, cacheBytesMin);
+  const sizeBytes = integerOf("cache.sizeBytes", cache.sizeBytes, cacheBytesMin, cacheBytesMax);
   checkCacheDirectory(directory);
   return { directory, sizeBytes };
 }
@@ -87,7 +89,7 @@ export async function openConnection(options: ConnectOptions): Promise<Connectio
       await calls.end();
       await held.disposeAsync().catch((reason: unknown) => Promise.reject(nodeError(reason, ["close"])));
     };
-    return { calls, connected, browsing, close: () => (closing ??= end()) };
+    return { calls, connected, browsing, isReadOnly: options.readOnly === true, close: () => (closing ??= end()) };
   } catch (reason) {
     throw nodeError(reason instanceof UsageError ? new CfsError("INVALID", reason.message) : reason, ["connect"]);
   }

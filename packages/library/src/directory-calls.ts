@@ -7,7 +7,7 @@
 import { constants } from "node:fs";
 import { join } from "node:path/posix";
 import { CfsError, inParallel, unless } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { DirectoryEntry } from "@cfs/vfs";
 import type { Dir, Dirent, FileSystem, ListedFile, Path } from "./api.ts";
 import { encoded, optionsOf, pathBytes, switchOf } from "./arguments.ts";
@@ -16,7 +16,7 @@ import { removeDirectory, unlink } from "./name-calls.ts";
 import { hasCode, pathText } from "./node-errors.ts";
 import { openFile } from "./open-file.ts";
 import type { OpenFile } from "./open-file.ts";
-import { mustBeDirectory } from "./path-walk.ts";
+import { mustBeDirectory, placeIn } from "./path-walk.ts";
 import type { Place } from "./path-walk.ts";
 import { direntOf, statsOf } from "./stats.ts";
 
@@ -28,8 +28,6 @@ interface ListOptions {
 
 const pageLength = 1000;
 const lookupsAtOnce = 32;
-
-const placeIn = (parent: InodeNumber, name: Name): Place => ({ parent, name, way: [], hasSlash: false });
 
 /** Without "." and "..". The entries hold no lookups. */
 async function* pagesOf(calls: Calls, handle: number, withAttributes: boolean): AsyncGenerator<DirectoryEntry[], undefined> {
@@ -111,9 +109,14 @@ async function opendir(calls: Calls, path: Path): Promise<Dir> {
   };
 }
 
-async function* list(calls: Calls, path: Path, options?: ListOptions): AsyncGenerator<ListedFile<string | Buffer>> {
+export async function* list(
+  calls: Calls,
+  open: () => Promise<OpenFile>,
+  path: Path | undefined,
+  options?: ListOptions,
+): AsyncGenerator<ListedFile<string | Buffer>> {
   const { encoding } = optionsOf(options);
-  const directory = await openDirectory(calls, path);
+  const directory = await open();
   const pages = pagesOf(calls, directory.handle, true);
   const nextPage = async (): Promise<ListedFile<string | Buffer>[] | null> => {
     const [{ value: page }, files] = [await pages.next(), [] as ListedFile<string | Buffer>[]];
@@ -152,7 +155,7 @@ export function directoryCalls(calls: Calls): Pick<FileSystem, "readdir" | "open
   return {
     readdir: (async (path: Path, options?: ListOptions) => readdir(calls, path, optionsOf(options))) as FileSystem["readdir"],
     opendir: (path) => opendir(calls, path),
-    list: ((path: Path, options?: ListOptions) => list(calls, path, options)) as FileSystem["list"],
+    list: ((path: Path, options?: ListOptions) => list(calls, () => openDirectory(calls, path), path, options)) as FileSystem["list"],
     rm: (path, options) =>
       calls.run(["rm", path], async () => {
         const [isRecursive, isForced] = [switchOf("recursive", options?.recursive), switchOf("force", options?.force)];

@@ -55,11 +55,11 @@ function transfers(queue: HandleQueue, cursor: FileCursor): Pick<FileHandle, "re
   const read = (into: Buffer, at: number | null): Promise<number> => queue.run("read", () => cursor.read(into, at), at !== null);
   const write = (data: Buffer, at: number | null): Promise<number> => queue.run("write", () => cursor.write(data, at));
   return {
-    read: (async (first?: unknown, ...rest: unknown[]) => {
+    read: async (first?: unknown, ...rest: unknown[]) => {
       const isRange = first === undefined || (typeof first === "object" && !ArrayBuffer.isView(first));
       const buffer = isRange ? ((first as { buffer?: unknown } | null)?.buffer ?? Buffer.alloc(defaultReadBytes)) : first;
       return { bytesRead: await read(...rangeOf(buffer, isRange ? [first] : rest)), buffer };
-    }) as FileHandle["read"],
+    },
     write: (async (buffer: unknown, ...rest: unknown[]) => {
       if (typeof buffer !== "string") return { bytesWritten: await write(...rangeOf(buffer, rest)), buffer };
       return { bytesWritten: await write(Buffer.from(buffer, rest[1] as BufferEncoding), positionOf(rest[0])), buffer };

@@ -45,7 +45,7 @@ async function makeWithParents(calls: Calls, path: string, mode: number, hasPare
 }
 
 /** As with fs.protected_hardlinks, which distributions turn on. */
-async function mayLink({ vfs, caller }: Calls, { ino, uid, kind, mode }: Attributes): Promise<boolean> {
+export async function mayLink({ vfs, caller }: Calls, { ino, uid, kind, mode }: Attributes): Promise<boolean> {
   if (caller.uid === 0 || caller.uid === uid) return true;
   if (kind !== "file" || (mode & 0o4000) !== 0 || (mode & 0o2010) === 0o2010) return false;
   return (await unless(["ACCESS_DENIED"], () => vfs.access(ino, constants.R_OK | constants.W_OK, caller))) !== null;

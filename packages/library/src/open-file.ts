@@ -7,10 +7,11 @@ import { constants } from "node:fs";
 import { CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { Attributes } from "@cfs/vfs";
+import { dropCapability } from "./attribute-calls.ts";
 import type { Calls } from "./calls.ts";
 import { checkAborted, hasCode } from "./node-errors.ts";
 import { isOrdinary, mustBeDirectory } from "./path-walk.ts";
-import type { PathWalk } from "./path-walk.ts";
+import type { PathWalk, Place } from "./path-walk.ts";
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOATIME, O_NOFOLLOW, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 const writing = O_WRONLY | O_RDWR;
@@ -28,7 +29,6 @@ export function bufferFor(sizeBytes: number): Buffer {
 
 export function openFile(calls: Calls, path: string, flags: number, mode: number = 0o666): Promise<OpenFile> {
   return calls.walk(async (walk) => {
-    if ((flags & writing) === writing) throw new CfsError("INVALID", "O_WRONLY and O_RDWR exclude each other");
     if ((flags & O_CREAT) !== 0) return create(calls, walk, path, flags, mode);
     return openFound(calls, walk, (await walk.find(path, (flags & O_NOFOLLOW) === 0)).attributes, flags);
   });
@@ -47,16 +47,21 @@ async function create(calls: Calls, walk: PathWalk, path: string, flags: number,
     }
     try {
       // What another client makes meanwhile may be a link, so it needs another look.
-      const node = { kind: "file", mode, umask: calls.umask, rdev: 0, target: null } as const;
-      const { entry, file } = await calls.vfs.create(place.parent, place.name, node, (flags & flagsOfVfs) | O_EXCL, calls.caller);
-      return new OpenFile(calls, walk, walk.hold(entry), file.handle, flags);
+      return await createAt(calls, walk, place, flags, mode);
     } catch (reason) {
       if (!hasCode(reason, "EXISTS")) throw reason;
     }
   }
 }
 
-async function openFound(calls: Calls, walk: PathWalk, attributes: Attributes, flags: number): Promise<OpenFile> {
+/** Fails if the name is taken. */
+export async function createAt(calls: Calls, walk: PathWalk, place: Place, flags: number, mode: number): Promise<OpenFile> {
+  const node = { kind: "file", mode, umask: calls.umask, rdev: 0, target: null } as const;
+  const { entry, file } = await calls.vfs.create(place.parent, place.name, node, (flags & flagsOfVfs) | O_EXCL, calls.caller);
+  return new OpenFile(calls, walk, walk.hold(entry), file.handle, flags);
+}
+
+export async function openFound(calls: Calls, walk: PathWalk, attributes: Attributes, flags: number): Promise<OpenFile> {
   const [{ vfs, caller }, { ino, kind, uid }] = [calls, attributes];
   if ((flags & O_DIRECTORY) !== 0) mustBeDirectory(attributes);
   if (kind === "symlink") throw new CfsError("SYMLINK_LOOP", "it is a symbolic link");
@@ -132,6 +137,7 @@ export class OpenFile {
   /** As write(2): an error after the first piece gives a short count. */
   async write(data: Uint8Array, position: number): Promise<number> {
     const { vfs, caller } = this.#calls;
+    if (data.length === 0) return 0;
     if ((this.flags & writing) === 0) throw new CfsError("BAD_HANDLE", "the file is not open for writing");
     const options = { killSetId: caller.uid !== 0, fromPageCache: false };
     let count = 0;
@@ -151,6 +157,7 @@ export class OpenFile {
     const { vfs, caller } = this.#calls;
     if ((this.flags & writing) === 0) throw new CfsError("INVALID", "the file is not open for writing");
     await this.#calls.pace();
+    await dropCapability(this.#calls, this.ino);
     // The open has judged the rights, whatever the mode is now.
     await vfs.setAttributes(this.ino, { sizeBytes, handle: this.handle, killSetId: caller.uid !== 0 }, { ...caller, groups: null });
   }

@@ -28,6 +28,10 @@ const linksMax = 40;
 const stickyAndOpen = 0o1002;
 const root = { parent: rootInode, way: [] } as const;
 
+export function placeIn(parent: InodeNumber, name: Name): Place {
+  return { parent, name, way: [], hasSlash: false };
+}
+
 export function isOrdinary({ name }: Place): boolean {
   return name !== "" && name !== "." && name !== "..";
 }

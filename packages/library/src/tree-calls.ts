@@ -1,7 +1,7 @@
 /** Clones, warm-up and snapshots: the work of the commands of these names, with library paths. */
 import { adminCalls, adminService, serviceClient } from "@cfs/api";
 import type { AdminService, ServiceClient } from "@cfs/api";
-import { clonePath, Warmup } from "@cfs/client";
+import { clonePath, pathOf, Warmup } from "@cfs/client";
 import type { ApplyResult } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
@@ -32,6 +32,7 @@ export function treeCalls({
   calls,
   connected,
   browsing,
+  isReadOnly,
 }: Connection): Pick<FileSystem, "clone" | "warmup" | "createSnapshot" | "listSnapshots" | "deleteSnapshot"> {
   const [{ caller, vfs }, { remote, cache, ways }] = [calls, connected];
   const namesOf = async (path: Path): Promise<readonly Name[]> => realNames(await calls.walk((walk) => walk.find(pathBytes(path))));
@@ -40,10 +41,14 @@ export function treeCalls({
     await using client = await ways.openCalls(signal);
     return await work(serviceClient({ client, signal }, adminService, adminCalls));
   };
+  const mustBeWritable = (): void => {
+    if (isReadOnly) throw new CfsError("READ_ONLY", "this connection is read-only");
+  };
   const snapshotOf = ({ name, path, timeMs }: Snapshot): Snapshot => ({ name, path, timeMs });
   return {
     clone: (from, to, options) =>
       calls.run(["clone", from, to], async () => {
+        mustBeWritable();
         const [source, target] = [await namesOf(from), realNames(await calls.walk((walk) => walk.place(pathBytes(to))))];
         const result = await abortably(options, (signal) =>
           clonePath(connected, { source, target, caller }, { signal, onProgress: () => undefined }),
@@ -64,9 +69,10 @@ export function treeCalls({
       }),
     createSnapshot: (path, name) =>
       calls.run(["snapshot", path], async () => {
+        mustBeWritable();
         const request = {
           name: textOf("name", name, snapshotNameBytesMax),
-          path: Buffer.from(`/${(await namesOf(path)).join("/")}`, "latin1").toString(),
+          path: Buffer.from(pathOf(await namesOf(path)), "latin1").toString() || "/",
         };
         await vfs.whenDurable();
         return snapshotOf((await withAdmin((admin) => admin.snapshotCreate(request))).snapshot);
@@ -74,9 +80,9 @@ export function treeCalls({
     listSnapshots: () =>
       calls.run(["snapshot"], async () => (await withAdmin((admin) => admin.snapshotList({ waitMs: 0 }))).snapshots.map(snapshotOf)),
     deleteSnapshot: (name) =>
-      calls.run(
-        ["snapshot"],
-        async () => void (await withAdmin((admin) => admin.snapshotDelete({ name: textOf("name", name, snapshotNameBytesMax) }))),
-      ),
+      calls.run(["snapshot"], async () => {
+        mustBeWritable();
+        await withAdmin((admin) => admin.snapshotDelete({ name: textOf("name", name, snapshotNameBytesMax) }));
+      }),
   };
 }
