@@ -31,7 +31,8 @@ async function guarded<Result>(path: string, call: string, work: () => Result | 
     const { code: own, message = String(reason) } = Object(reason) as Partial<NodeJS.ErrnoException>;
     const code: ErrorCode = own === "EBUSY" ? "BUSY" : passingCodes.includes(own) ? "UNREACHABLE" : "IO";
     const details = { next: "check the module and its options; checkStore of the package cfs/store tests it" };
-    throw new CfsError(code, `${call} of the store ${path} has failed: ${message}`, { cause: reason, details });
+    const why = own === "ERR_REQUIRE_ASYNC_MODULE" ? "a module has await at its top level; move that into the default export" : message;
+    throw new CfsError(code, `${call} of the store ${path} has failed: ${why}`, { cause: reason, details });
   }
 }
 
