@@ -91,7 +91,10 @@ test("flush and O_SYNC report a write that the server rejects", async () => {
   const server = new MemoryServer();
   await using bed = new MemoryBed(server);
   server.refuse = ({ type }) => (type === "write" ? errnoByCode.NO_SPACE : 0);
-  for (const options of [{ flush: true }, { flag: "as" }]) expect(await codeOf(bed.fs.writeFile("/a", "x", options))).toBe("ENOSPC");
+  for (const flags of ["w", "as"]) {
+    await using file = await bed.fs.open("/a", flags);
+    expect(await codeOf(file.writeFile("x", { flush: flags === "w" }))).toBe("ENOSPC");
+  }
   expect(await codeOf(bed.fs.sync())).toBe("ENOSPC");
 });
 
