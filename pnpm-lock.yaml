@@ -35,6 +35,9 @@ importers:
       '@cfs/fuse':
         specifier: workspace:*
         version: link:packages/fuse
+      '@cfs/library':
+        specifier: workspace:*
+        version: link:packages/library
       '@cfs/membership':
         specifier: workspace:*
         version: link:packages/membership
@@ -468,6 +471,24 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+
+  packages/library:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs

@@ -3,6 +3,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { amd64 } from "./architectures.ts";
 import type { Architecture } from "./architectures.ts";
+import { libraryExports } from "./node-library.ts";
 import { glibcVersion } from "./symbols.ts";
 import { put, tarFlags, textOf, tool } from "./tools.ts";
 import type { Release } from "./tools.ts";
@@ -50,8 +51,18 @@ function npm(order: Order): string {
   const folder = linkTree(order, "package");
   // npm makes its own link to the launcher.
   tool("rm", ["-r", join(folder, "bin")]);
+  tool(process.execPath, [join(import.meta.dirname, "node-library.ts"), folder, order.architecture.name, version]);
   const needs = { os: ["linux"], cpu: [order.architecture.cpu], libc: ["glibc"], engines: { node: ">=20" } };
-  const manifest = { name: "cfs", version, description, license: "MIT", private: true, bin: { cfs: "lib/cfs/cfs" }, ...needs };
+  const manifest = {
+    name: "cfs",
+    version,
+    description,
+    license: "MIT",
+    private: true,
+    bin: { cfs: "lib/cfs/cfs" },
+    exports: libraryExports,
+    ...needs,
+  };
   put(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   return tar(order, "package", `cfs-${version}${order.architecture === amd64 ? "" : `-${order.architecture.cpu}`}.tgz`);
 }

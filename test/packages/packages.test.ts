@@ -152,6 +152,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     await using s3 = await S3Server.start();
     const prefix = site.directory("npm");
     await site.must("npm", "install", "--global", "--offline", "--prefix", prefix, fileOf(".tgz"));
+    expect(await site.must("-C", join(prefix, "lib"), process.execPath, "-p", 'require("cfs").connect.name')).toBe("connect\n");
     const address = `127.0.0.1:${await freePort()}`;
     Object.assign(site.env, s3.env, { AWS_EC2_METADATA_DISABLED: "true", CFS_SERVER: address });
     const flags = ["--data", site.directory("drive"), "--listen", address, "--http", "127.0.0.1:0"];
