@@ -1,0 +1,148 @@
+/**
+ * `cat`: reads many ranges ahead, and sends them in their order.
+ *
+ * A reply lists its pieces: a length that ends a range, a negative length if the range goes on, or
+ * a failure. Invariant: all callers share one budget of memory, and none waits for it. A range that
+ * gets none is read straight into the window at its turn, so a stopped program blocks nobody.
+ */
+import type { FileHandle, FileSystem } from "@cfs/library";
+import { failureOf } from "./call.ts";
+import type { Call, Failure } from "./call.ts";
+import { payloadBytesMax } from "./frame-format.ts";
+import type { Range } from "./requests.ts";
+
+/** For all callers together, and the least for each. */
+const [rangesAhead, rangesAheadMin] = [64, 4];
+const [slabBytesMin, slabBytesMax, lentBytesMax, spareBytesMax] = [16 << 10, 8 << 20, 64 << 20, 16 << 20];
+const noMemory = new Error("the range is read at its turn");
+
+class Reply {
+  readonly #call: Call;
+  pieces: (number | Failure)[] = [];
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  /** `fill` returns a short count only at the end of the file. */
+  async add(lengthBytes: number, fill: (target: Buffer, offset: number) => number | Promise<number>): Promise<void> {
+    const call = this.#call;
+    for (let offset = 0, isLast = false; !isLast;) {
+      // The program must copy a range twice if it is split.
+      const wanted = Math.min(lengthBytes - offset, payloadBytesMax);
+      if (call.replyBytes + wanted > payloadBytesMax) {
+        await call.channel.sendMore({ part: this.pieces }, call.replyBytes);
+        [this.pieces, call.replyBytes] = [[], 0];
+      }
+      const count = await fill(call.channel.space.subarray(call.replyBytes, call.replyBytes + wanted), offset);
+      offset += count;
+      call.replyBytes += count;
+      isLast = count < wanted || offset === lengthBytes;
+      this.pieces.push(isLast ? count : -count);
+    }
+  }
+}
+
+async function boundsOf(handle: FileHandle, { start, end }: Range): Promise<{ readonly position: number; readonly length: number }> {
+  const { size } = await handle.stat();
+  const inFile = (offset: number): number => (offset < 0 ? Math.max(0, size + offset) : Math.min(size, offset));
+  return { position: inFile(start), length: Math.max(0, inFile(end) - inFile(start)) };
+}
+
+async function readWhole(fs: FileSystem, range: Range, allocate: (sizeBytes: number) => Buffer): Promise<Buffer> {
+  const { path, start, end } = range;
+  if (start >= 0 && end >= 0) {
+    const [outcome] = await fs.readFiles([{ path, position: start, length: Math.max(0, end - start) }], { allocate });
+    if (outcome?.status !== "fulfilled") throw outcome?.reason;
+    return outcome.value;
+  }
+  await using handle = await fs.open(path);
+  const bounds = await boundsOf(handle, range);
+  const { buffer, bytesRead } = await handle.read(allocate(bounds.length), bounds);
+  return buffer.subarray(0, bytesRead);
+}
+
+async function readInTurn(fs: FileSystem, range: Range, reply: Reply): Promise<void> {
+  await using handle = await fs.open(range.path);
+  const { position, length } = await boundsOf(handle, range);
+  await reply.add(length, async (target, offset) => (await handle.read(target, { position: position + offset })).bytesRead);
+}
+
+interface Fetched {
+  readonly range: Range;
+  slab?: Buffer;
+  bytes?: Buffer;
+  reason?: unknown;
+}
+
+export class BatchReads {
+  /** By their size, a power of two. New memory would cost a fault for each page. */
+  readonly #spare = new Map<number, Buffer[]>();
+  #spareBytes = 0;
+  #lentBytes = 0;
+  #callCount = 0;
+
+  async cat(ranges: readonly Range[], call: Call): Promise<Reply["pieces"]> {
+    const [reply, ahead] = [new Reply(call), [] as Promise<Fetched>[]];
+    this.#callCount++;
+    try {
+      for (const range of ranges) {
+        ahead.push(this.#fetch(call.fs, range));
+        while (ahead.length >= Math.max(rangesAheadMin, rangesAhead / this.#callCount)) await this.#sendFirst(ahead, reply, call);
+      }
+      while (ahead.length > 0) await this.#sendFirst(ahead, reply, call);
+      return reply.pieces;
+    } finally {
+      this.#callCount--;
+      for (const fetched of await Promise.all(ahead)) this.#takeBack(fetched);
+    }
+  }
+
+  async #fetch(fs: FileSystem, range: Range): Promise<Fetched> {
+    const fetched: Fetched = { range };
+    try {
+      fetched.bytes = await readWhole(fs, range, (sizeBytes) => (fetched.slab = this.#lend(sizeBytes)));
+    } catch (reason) {
+      fetched.reason = reason;
+    }
+    return fetched;
+  }
+
+  async #sendFirst(ahead: Promise<Fetched>[], reply: Reply, { fs, channel }: Call): Promise<void> {
+    const fetched = (await ahead.shift()) as Fetched;
+    const { range, bytes, reason } = fetched;
+    try {
+      if (bytes !== undefined) await reply.add(bytes.length, (target, offset) => bytes.copy(target, 0, offset));
+      else if (reason === noMemory) await readInTurn(fs, range, reply);
+      else throw reason;
+    } catch (failure) {
+      channel.signal.throwIfAborted();
+      reply.pieces.push(failureOf(failure));
+    } finally {
+      this.#takeBack(fetched);
+    }
+  }
+
+  #lend(sizeBytes: number): Buffer {
+    const slabBytes = 2 ** Math.ceil(Math.log2(Math.max(sizeBytes, slabBytesMin)));
+    if (slabBytes > slabBytesMax || this.#lentBytes + slabBytes > lentBytesMax) throw noMemory;
+    this.#lentBytes += slabBytes;
+    const slab = this.#spare.get(slabBytes)?.pop();
+    this.#spareBytes -= slab?.length ?? 0;
+    return slab ?? Buffer.allocUnsafeSlow(slabBytes);
+  }
+
+  #takeBack({ slab }: Fetched): void {
+    if (slab === undefined) return;
+    this.#lentBytes -= slab.length;
+    if (this.#spareBytes + slab.length > spareBytesMax) {
+      // The spare ones may have sizes that nobody needs any more.
+      this.#spare.clear();
+      this.#spareBytes = 0;
+    }
+    this.#spareBytes += slab.length;
+    const sameSize = this.#spare.get(slab.length) ?? [];
+    sameSize.push(slab);
+    this.#spare.set(slab.length, sameSize);
+  }
+}

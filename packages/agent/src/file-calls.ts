@@ -1,0 +1,107 @@
+/**
+ * The calls on open files.
+ *
+ * Invariant: a change is answered only when it outlives this process. It is in /dev/shm, where the
+ * next agent finds it, or else on the servers.
+ */
+import { constants } from "node:fs";
+import { crc32 } from "node:zlib";
+import { areChangesKept } from "@cfs/client";
+import { CfsError } from "@cfs/core";
+import type { FileHandle } from "@cfs/library";
+import type { Call, Handlers } from "./call.ts";
+import { payloadBytesMax } from "./frame-format.ts";
+import { isAt, withParents } from "./name-calls.ts";
+import { accessOf, reopen } from "./open-files.ts";
+import type { OpenFiles } from "./open-files.ts";
+import { markBytesMax } from "./requests.ts";
+import type { FileName, Requests, WriteMark } from "./requests.ts";
+
+const { O_CREAT, O_EXCL, O_TRUNC } = constants;
+const creations: Readonly<Record<string, number>> = { w: O_CREAT | O_TRUNC, a: O_CREAT, x: O_CREAT | O_EXCL };
+
+async function keep(handle: FileHandle): Promise<void> {
+  if (!areChangesKept()) await handle.sync();
+}
+
+async function open(files: OpenFiles, { path, flags, note }: Requests["open"], { fs, channel, owner }: Call): Promise<object> {
+  files.mustHaveRoom();
+  const creation = (await isAt(fs, path, note)) ? 0 : (creations[flags.charAt(0)] ?? 0);
+  const attempt = (): Promise<FileHandle> => fs.open(path, accessOf(flags) | creation);
+  const handle = await (creation === 0 ? attempt() : withParents(fs, path, attempt));
+  try {
+    const stats = await handle.stat({ bigint: true });
+    if (stats.isDirectory()) throw new CfsError("IS_DIRECTORY", "Is a directory");
+    if ((creation & O_EXCL) !== 0) await channel.sendMore({ note: String(stats.ino) });
+    if (creation !== 0) await keep(handle);
+    channel.signal.throwIfAborted();
+    return { size: Number(stats.size), file: { id: files.add(handle, owner), ino: String(stats.ino), flags } };
+  } catch (reason) {
+    await handle.close();
+    throw reason;
+  }
+}
+
+async function writeAll(handle: FileHandle, data: Buffer, start: number): Promise<void> {
+  for (let at = 0; at < data.length;) at += (await handle.write(data.subarray(at), { position: start + at })).bytesWritten;
+  await keep(handle);
+}
+
+/** Others may have appended before and after it. */
+async function wasAppended(name: FileName, sizeBefore: number, { fs, payload }: Call): Promise<boolean> {
+  await using handle = await reopen(fs, name, "r");
+  const buffer = Buffer.allocUnsafe(payloadBytesMax + payload.length);
+  for (let position = sizeBefore; ; position += payloadBytesMax) {
+    const { bytesRead } = await handle.read(buffer, { position });
+    if (buffer.subarray(0, bytesRead).includes(payload)) return true;
+    if (bytesRead < buffer.length) return false;
+  }
+}
+
+async function write(handle: FileHandle, request: Requests["write"], call: Call): Promise<WriteMark> {
+  const [{ file, start, note }, { payload, channel }] = [request, call];
+  if (!file.flags.includes("a")) {
+    await writeAll(handle, payload, start);
+    const tail = payload.subarray(-markBytesMax);
+    return { end: start + payload.length, lengthBytes: tail.length, crc: crc32(tail) };
+  }
+  const sizeBefore = note ?? (await handle.stat()).size;
+  if (note === undefined || !(await wasAppended(request, note, call))) {
+    await channel.sendMore({ note: sizeBefore });
+    await writeAll(handle, payload, sizeBefore);
+  }
+  return { end: sizeBefore + payload.length, lengthBytes: 0, crc: 0 };
+}
+
+export function fileCalls(files: OpenFiles): Handlers<"open" | "read" | "write" | "size" | "truncate" | "sync" | "close"> {
+  const sync = async (name: FileName, call: Call): Promise<void> => {
+    // The changes of an earlier agent were durable before this one connected.
+    if (name.unsynced !== undefined || files.has(name.file.id)) await (await files.handleOf(name, call)).sync();
+  };
+  return {
+    open: (request, call) => open(files, request, call),
+    async read(request, call) {
+      const handle = await files.handleOf(request, call);
+      for (let position = request.start; ; position += payloadBytesMax) {
+        const { bytesRead } = await handle.read(call.channel.space, 0, Math.min(payloadBytesMax, request.end - position), position);
+        if (bytesRead < payloadBytesMax || position + bytesRead === request.end) return (call.replyBytes = bytesRead);
+        await call.channel.sendMore({ part: bytesRead }, bytesRead);
+      }
+    },
+    write: async (request, call) => write(await files.handleOf(request, call), request, call),
+    size: async (request, call) => (await (await files.handleOf(request, call)).stat()).size,
+    async truncate(request, call) {
+      const handle = await files.handleOf(request, call);
+      await handle.truncate(request.size);
+      await handle.sync();
+    },
+    sync,
+    async close(request, call) {
+      try {
+        if (request.syncs) await sync(request, call);
+      } finally {
+        await files.release(request.file.id, call.owner);
+      }
+    },
+  };
+}
