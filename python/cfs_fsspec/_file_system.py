@@ -1,0 +1,313 @@
+"""The calls of fsspec as calls to the agent. It caches nothing: the agent's cache is coherent."""
+
+import errno
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime, timezone
+from glob import has_magic
+from typing import Any, Literal, TypeVar
+
+from fsspec import AbstractFileSystem
+from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.utils import stringify_path
+
+from ._batches import batches_of, read_ranges
+from ._client import client_for
+from ._connection import error_of, from_wire, to_wire
+from ._file import CfsFile
+
+Path = str | os.PathLike[str]
+Paths = Path | Sequence[Path]
+Offsets = int | Sequence[int | None] | None
+Info = dict[str, Any]
+_Value = TypeVar("_Value")
+
+_SCHEME = "cfs://"
+# Libraries pass these to any file system.
+_IGNORED_OPTIONS = {"use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir", "asynchronous"}
+
+
+class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
+    """A cfs cluster. Paths begin at the root of the file system, or of the tenant.
+
+    server: HOST:PORT, or several with commas. Default: the token's, CFS_SERVER, or this machine.
+    token: from `cfs admin token create --client`. Default: CFS_TOKEN, or the user's certificate.
+    cache_dir, cache_size: a cache on a local disk. The size is in bytes, or a text such as "500G".
+    """
+
+    protocol = "cfs"
+    root_marker = "/"
+
+    def __init__(
+        self,
+        server: str | None = None,
+        *,
+        token: str | None = None,
+        cache_dir: Path | None = None,
+        cache_size: int | str | None = None,
+        **options: Any,
+    ) -> None:
+        # With a mistyped `token`, the caller would get the rights of another certificate.
+        if unknown := sorted(options.keys() - _IGNORED_OPTIONS):
+            raise TypeError(f"cfs has no option {unknown[0]!r}; it has server, token, cache_dir and cache_size")
+        super().__init__(use_listings_cache=False)
+        self._server, self._has_cache = server or "", bool(cache_dir)
+        self._client = client_for(
+            {
+                "server": server or None,
+                "token": (os.environ.get("CFS_TOKEN") or None) if token is None else token,
+                "cacheDir": os.path.abspath(os.path.expanduser(cache_dir)) if cache_dir else None,
+                "cacheSize": None if cache_size is None else str(cache_size),
+            }
+        )
+        # Wrong settings fail here. And the agent stays while the workers of this process change.
+        self._client.call({"call": "ping"})
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(one) for one in path]
+        text = stringify_path(path)
+        # No URL parser: "?", "#" and "%" belong to the name.
+        if text.startswith(_SCHEME):
+            text = text.removeprefix(_SCHEME).partition("/")[2]
+        return "/" + text.strip("/")
+
+    @staticmethod
+    def _get_kwargs_from_urls(path: str) -> dict[str, str]:
+        server = path.startswith(_SCHEME) and path.removeprefix(_SCHEME).partition("/")[0]
+        return {"server": server} if server else {}
+
+    def unstrip_protocol(self, name: str) -> str:
+        return name if name.startswith(_SCHEME) else f"{_SCHEME}{self._server}{self._strip_protocol(name)}"
+
+    def _wire(self, path: Path) -> str:
+        return to_wire(self._strip_protocol(path))
+
+    def _call(self, call: str, path: Path, **fields: object) -> Any:
+        return self._client.call({"call": call, "path": self._wire(path), **fields})
+
+    def _expand(self, path: Paths) -> list[str]:
+        """Unlike `expand_path`, it keeps the order, and takes an existing name as it is."""
+        names: list[str] = []
+        for name in self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path)):
+            names += (self.glob(name) or [name]) if has_magic(name) and not self.exists(name) else [name]
+        return list(dict.fromkeys(names))
+
+    def infos(self, paths: Sequence[Path]) -> list[Info | OSError]:
+        """`info` for many paths in one batch. A path that fails has its error in its place."""
+        return [
+            error_of(found, path) if "errno" in found else {"name": from_wire(path), **found}
+            for batch in batches_of(self._strip_protocol(list(paths)))
+            for path, found in zip(batch, self._client.call({"call": "stat", "paths": batch}), strict=True)
+        ]
+
+    def info(self, path: Path, **kwargs: Any) -> Info:
+        return _value(self.infos([path])[0])
+
+    def sizes(self, paths: Sequence[Path]) -> list[int]:
+        return [_value(found)["size"] for found in self.infos(paths)]
+
+    def _type(self, path: Path) -> str | None:
+        # fsspec would also take a failure for a missing file, and a job would start from scratch.
+        try:
+            return str(self.info(path)["type"])
+        except (FileNotFoundError, NotADirectoryError):
+            return None
+
+    def exists(self, path: Path, **kwargs: Any) -> bool:
+        return self._type(path) is not None
+
+    def isdir(self, path: Path) -> bool:
+        return self._type(path) == "directory"
+
+    def isfile(self, path: Path) -> bool:
+        return self._type(path) == "file"
+
+    def created(self, path: Path) -> datetime:
+        return datetime.fromtimestamp(self.info(path)["created"], timezone.utc)
+
+    def modified(self, path: Path) -> datetime:
+        return datetime.fromtimestamp(self.info(path)["mtime"], timezone.utc)
+
+    def ls(self, path: Path, detail: bool = True, **kwargs: Any) -> list[Any]:
+        prefix = self._strip_protocol(path).rstrip("/")
+        entries: list[Info] = []
+
+        def from_start() -> Info:
+            entries.clear()
+            return {"call": "list", "path": self._wire(path)}
+
+        try:
+            for page, _ in self._client.stream(from_start):
+                entries += ({**entry, "name": f"{prefix}/{from_wire(entry['name'])}"} for entry in page)
+        except NotADirectoryError:
+            entries = [self.info(path)]
+        entries.sort(key=lambda entry: entry["name"])
+        return entries if detail else [entry["name"] for entry in entries]
+
+    def walk(
+        self, path: Path, maxdepth: int | None = None, topdown: bool = True, on_error: Any = None, **kwargs: Any
+    ) -> Iterator[tuple[str, Any, Any]]:
+        # fsspec would omit every failure, so `find` and `glob` could return half a data set.
+        yield from super().walk(path, maxdepth, topdown, on_error or _omit_hidden, **kwargs)
+
+    def _open(self, path: Path, mode: str = "rb", *args: Any, autocommit: bool = True, **kwargs: Any) -> CfsFile:
+        return CfsFile(self, self._client, self._strip_protocol(path), mode, autocommit=autocommit)
+
+    def cat_file(self, path: Path, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
+        return _value(self.cat_ranges([path], start, end)[0])
+
+    def cat_ranges(
+        self,
+        paths: Sequence[Path],
+        starts: Offsets,
+        ends: Offsets,
+        max_gap: int | None = None,
+        on_error: Literal["raise", "return"] = "return",
+        **kwargs: Any,
+    ) -> list[bytes | OSError]:
+        if isinstance(paths, str):
+            raise TypeError("cat_ranges takes a list of paths")
+        firsts, lasts = (given if isinstance(given, Iterable) else [given] * len(paths) for given in (starts, ends))
+        results = read_ranges(self._client, list(zip(self._strip_protocol(list(paths)), firsts, lasts, strict=True)))
+        return [result if on_error == "return" else _value(result) for result in results]
+
+    def cat(
+        self,
+        path: Paths,
+        recursive: bool = False,
+        on_error: Literal["raise", "return", "omit"] = "raise",
+        **kwargs: Any,
+    ) -> Any:
+        """The bytes of one file, or a dict of them by path, which is read as one batch."""
+        paths = self._expand(path)
+        if recursive:
+            paths = [name for top in paths for name in (self.find(top) if self.isdir(top) else [top])]
+        results = read_ranges(self._client, [(name, kwargs.get("start"), kwargs.get("end")) for name in paths])
+        if isinstance(path, str | os.PathLike) and paths == [self._strip_protocol(path)]:
+            return _value(next(results))
+        return {
+            name: result if on_error == "return" else _value(result)
+            for name, result in zip(paths, results, strict=True)
+            if on_error != "omit" or isinstance(result, bytes)
+        }
+
+    def pipe_file(self, path: Path, value: bytes, mode: str = "overwrite", **kwargs: Any) -> None:
+        # A value of the wrong type must not truncate the file.
+        with memoryview(value) as data, self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
+            file.write(data)
+
+    def put_file(
+        self, lpath: Path, rpath: Path, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite", **kwargs: Any
+    ) -> None:
+        if mode == "create" and os.path.isfile(lpath):
+            self.pipe_file(rpath, b"", mode)
+        super().put_file(lpath, rpath, callback, **kwargs)
+
+    def touch(self, path: Path, truncate: bool = True, **kwargs: Any) -> None:
+        self.open(path, "wb" if truncate else "ab").close()
+        if not truncate:
+            self._call("touch", path)
+
+    def chmod(self, path: Path, mode: int) -> None:
+        self._call("chmod", path, mode=mode)
+
+    def mkdir(self, path: Path, create_parents: bool = True, **kwargs: Any) -> None:
+        self._call("mkdir", path, makesParents=bool(create_parents), mayExist=False)
+
+    def makedirs(self, path: Path, exist_ok: bool = False) -> None:
+        self._call("mkdir", path, makesParents=True, mayExist=bool(exist_ok))
+
+    def _remove(self, paths: list[Any], kind: str) -> None:
+        for batch in batches_of(self._strip_protocol(paths)):
+            self._client.call({"call": "remove", "paths": batch, "kind": kind})
+
+    def rmdir(self, path: Path) -> None:
+        self._remove([path], "directory")
+
+    def rm_file(self, path: Path) -> None:
+        self._remove([path], "file")
+
+    def rm(self, path: Paths, recursive: bool = False, maxdepth: int | None = None) -> None:
+        paths = self._expand(path)
+        if recursive and maxdepth is not None:
+            self._remove(sorted({name for top in paths for name in self.find(top, maxdepth)}), "file")
+        else:
+            # A pattern can match a directory and what is in it.
+            self._remove(sorted(paths, reverse=True), "tree" if recursive else "file")
+
+    def cp_file(self, path1: Path, path2: Path, **kwargs: Any) -> None:
+        self._call("copy", path1, target=self._wire(path2))
+
+    def mv(
+        self, path1: Paths, path2: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any
+    ) -> None:
+        """As mv(1): an atomic rename of each source, into the target if that is a directory."""
+        if maxdepth is not None:
+            raise ValueError("mv renames whole trees, so it takes no maxdepth")
+        if isinstance(path2, str | os.PathLike):
+            sources, target = self._expand(path1), self._strip_protocol(path2)
+            is_one = isinstance(path1, str | os.PathLike) and sources == [self._strip_protocol(path1)]
+            if is_one and (sources == [target] or not (os.fspath(path2).endswith("/") or self.isdir(target))):
+                targets = [target]
+            else:
+                targets = [f"{target}/{source.rpartition('/')[2]}" for source in sources]
+        else:
+            sources, targets = self._expand(path1), self._strip_protocol(list(path2))
+        if not len(sources) == len(targets) == len(set(targets)):
+            raise OSError(errno.EINVAL, "each source needs a target of its own, so nothing was moved")
+        for source, target in zip(sources, targets, strict=True):
+            self._call("rename", source, target=self._wire(target))
+
+    def clone(self, source: Path, target: Path) -> None:
+        """Copies a file or a tree without copying its data. The target must not exist."""
+        self._call("clone", source, target=self._wire(target))
+
+    def warmup(self, path: Path) -> int:
+        """Fills the disk cache with a file or a tree. Returns the bytes that it had to fetch."""
+        if not self._has_cache:
+            raise OSError(errno.EINVAL, "this file system has no disk cache; give it the option cache_dir")
+        return int(self._call("warmup", path))
+
+    def create_snapshot(self, path: Path, name: str) -> str:
+        """Freezes a directory. Returns the path under which its files are now."""
+        self._call("createSnapshot", path, name=name)
+        return f"{self._strip_protocol(path).rstrip('/')}/.snapshots/{name}"
+
+    def list_snapshots(self) -> list[Info]:
+        """Each has `name`, `path` and `timeMs`."""
+        return list(self._client.call({"call": "listSnapshots"}))
+
+    def delete_snapshot(self, name: str) -> None:
+        self._client.call({"call": "deleteSnapshot", "name": name})
+
+    def changes(self, path: Path, since: str | datetime | None = None, follow: bool = True) -> Iterator[Info]:
+        """What any client changes below a path, as `cfs watch --json` prints it.
+
+        since: the `position` of an event, or a time. Default: the moment of this call.
+        follow: wait for more events, instead of ending at the present.
+        """
+        if isinstance(since, datetime):
+            since = f"t{int(since.timestamp() * 1000)}"
+        request = {"call": "changes", "path": self._wire(path), "follows": bool(follow)}
+        request["since"] = self._client.call(request) if since is None else since
+
+        def events() -> Iterator[Info]:
+            for event, _ in self._client.stream(lambda: request):
+                if event is not None:
+                    request["since"] = event["position"]
+                    yield event
+
+        return events()
+
+
+def _omit_hidden(error: OSError) -> None:
+    if not isinstance(error, FileNotFoundError | NotADirectoryError | PermissionError):
+        raise error
+
+
+def _value(result: _Value | OSError) -> _Value:
+    if isinstance(result, OSError):
+        raise result
+    return result
