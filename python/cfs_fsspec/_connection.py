@@ -46,9 +46,10 @@ def from_wire(path: str) -> str:
 
 def error_of(failure: Message, path: str | None = None, target: str | None = None) -> OSError:
     text = failure["message"] or os.strerror(failure["errno"])
-    return OSError(
-        failure["errno"], text, from_wire(path) if path else failure.get("path"), None, target and from_wire(target)
-    )
+    name = from_wire(path) if path else failure.get("path")
+    if name is None:
+        return OSError(failure["errno"], text)
+    return OSError(failure["errno"], text, name, None, target and from_wire(target))
 
 
 class Connection:

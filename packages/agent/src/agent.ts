@@ -24,6 +24,7 @@ import { nameCalls } from "./name-calls.ts";
 import { OpenFiles } from "./open-files.ts";
 import { parseRequest } from "./requests.ts";
 import type { Requests, Settings } from "./requests.ts";
+import { Slabs } from "./slabs.ts";
 import { statCalls } from "./stat-calls.ts";
 import { treeCalls } from "./tree-calls.ts";
 
@@ -57,7 +58,8 @@ export class Agent {
   #fs: Promise<FileSystem> | null = null;
 
   constructor(options: AgentOptions) {
-    const reads = new BatchReads();
+    const slabs = new Slabs();
+    const reads = new BatchReads(slabs);
     this.#options = options;
     this.#socketIno = statSync(options.socketPath, { throwIfNoEntry: false })?.ino;
     this.#handlers = {
@@ -67,7 +69,7 @@ export class Agent {
       ...statCalls,
       ...nameCalls,
       ...treeCalls,
-      ...fileCalls(this.#files),
+      ...fileCalls(this.#files, slabs),
     };
   }
 

@@ -2,18 +2,18 @@
  * `cat`: reads many ranges ahead, and sends them in their order.
  *
  * A reply lists its pieces: a length that ends a range, a negative length if the range goes on, or
- * a failure. Invariant: all callers share one budget of memory, and none waits for it. A range that
- * gets none is read straight into the window at its turn, so a stopped program blocks nobody.
+ * a failure. A range that gets no slab is read at its turn, so a stopped program blocks nobody.
  */
 import type { FileHandle, FileSystem } from "@cfs/library";
 import { failureOf } from "./call.ts";
 import type { Call, Failure } from "./call.ts";
 import { payloadBytesMax } from "./frame-format.ts";
+import { LongRead } from "./long-read.ts";
 import type { Range } from "./requests.ts";
+import type { Slabs } from "./slabs.ts";
 
 /** For all callers together, and the least for each. */
 const [rangesAhead, rangesAheadMin] = [64, 4];
-const [slabBytesMin, slabBytesMax, lentBytesMax, spareBytesMax] = [16 << 10, 8 << 20, 64 << 20, 16 << 20];
 const noMemory = new Error("the range is read at its turn");
 
 class Reply {
@@ -53,7 +53,7 @@ async function readWhole(fs: FileSystem, range: Range, allocate: (sizeBytes: num
   const { path, start, end } = range;
   if (start >= 0 && end >= 0) {
     const [outcome] = await fs.readFiles([{ path, position: start, length: Math.max(0, end - start) }], { allocate });
-    if (outcome?.status !== "fulfilled") throw outcome?.reason;
+    if (outcome?.status !== "fulfilled") throw outcome?.reason as Error;
     return outcome.value;
   }
   await using handle = await fs.open(path);
@@ -62,25 +62,27 @@ async function readWhole(fs: FileSystem, range: Range, allocate: (sizeBytes: num
   return buffer.subarray(0, bytesRead);
 }
 
-async function readInTurn(fs: FileSystem, range: Range, reply: Reply): Promise<void> {
+async function readInTurn(fs: FileSystem, slabs: Slabs, range: Range, reply: Reply): Promise<void> {
   await using handle = await fs.open(range.path);
   const { position, length } = await boundsOf(handle, range);
-  await reply.add(length, async (target, offset) => (await handle.read(target, { position: position + offset })).bytesRead);
+  await using read = new LongRead(handle, slabs, position, position + length);
+  await reply.add(length, (target) => read.next(target));
 }
 
 interface Fetched {
   readonly range: Range;
-  slab?: Buffer;
+  slab: Buffer | null;
   bytes?: Buffer;
   reason?: unknown;
 }
 
 export class BatchReads {
-  /** By their size, a power of two. New memory would cost a fault for each page. */
-  readonly #spare = new Map<number, Buffer[]>();
-  #spareBytes = 0;
-  #lentBytes = 0;
+  readonly #slabs: Slabs;
   #callCount = 0;
+
+  constructor(slabs: Slabs) {
+    this.#slabs = slabs;
+  }
 
   async cat(ranges: readonly Range[], call: Call): Promise<Reply["pieces"]> {
     const [reply, ahead] = [new Reply(call), [] as Promise<Fetched>[]];
@@ -94,14 +96,18 @@ export class BatchReads {
       return reply.pieces;
     } finally {
       this.#callCount--;
-      for (const fetched of await Promise.all(ahead)) this.#takeBack(fetched);
+      for (const fetched of await Promise.all(ahead)) this.#slabs.takeBack(fetched.slab);
     }
   }
 
   async #fetch(fs: FileSystem, range: Range): Promise<Fetched> {
-    const fetched: Fetched = { range };
+    const fetched: Fetched = { range, slab: null };
     try {
-      fetched.bytes = await readWhole(fs, range, (sizeBytes) => (fetched.slab = this.#lend(sizeBytes)));
+      fetched.bytes = await readWhole(fs, range, (sizeBytes) => {
+        fetched.slab = this.#slabs.lend(sizeBytes);
+        if (fetched.slab === null) throw noMemory;
+        return fetched.slab;
+      });
     } catch (reason) {
       fetched.reason = reason;
     }
@@ -113,36 +119,13 @@ export class BatchReads {
     const { range, bytes, reason } = fetched;
     try {
       if (bytes !== undefined) await reply.add(bytes.length, (target, offset) => bytes.copy(target, 0, offset));
-      else if (reason === noMemory) await readInTurn(fs, range, reply);
+      else if (reason === noMemory) await readInTurn(fs, this.#slabs, range, reply);
       else throw reason;
     } catch (failure) {
       channel.signal.throwIfAborted();
       reply.pieces.push(failureOf(failure));
     } finally {
-      this.#takeBack(fetched);
+      this.#slabs.takeBack(fetched.slab);
     }
-  }
-
-  #lend(sizeBytes: number): Buffer {
-    const slabBytes = 2 ** Math.ceil(Math.log2(Math.max(sizeBytes, slabBytesMin)));
-    if (slabBytes > slabBytesMax || this.#lentBytes + slabBytes > lentBytesMax) throw noMemory;
-    this.#lentBytes += slabBytes;
-    const slab = this.#spare.get(slabBytes)?.pop();
-    this.#spareBytes -= slab?.length ?? 0;
-    return slab ?? Buffer.allocUnsafeSlow(slabBytes);
-  }
-
-  #takeBack({ slab }: Fetched): void {
-    if (slab === undefined) return;
-    this.#lentBytes -= slab.length;
-    if (this.#spareBytes + slab.length > spareBytesMax) {
-      // The spare ones may have sizes that nobody needs any more.
-      this.#spare.clear();
-      this.#spareBytes = 0;
-    }
-    this.#spareBytes += slab.length;
-    const sameSize = this.#spare.get(slab.length) ?? [];
-    sameSize.push(slab);
-    this.#spare.set(slab.length, sameSize);
   }
 }

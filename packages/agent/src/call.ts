@@ -39,8 +39,7 @@ export function failureOf(reason: unknown): Failure {
     return { errno: Math.abs(errno), message: text };
   }
   if (reason instanceof SuppressedError) return failureOf(reason.suppressed);
-  if (/^(?:ERR_INVALID_ARG|ERR_OUT_OF_RANGE|ABORT_ERR)/.test(code ?? ""))
-    return failureOf(new CfsError("INVALID", message));
+  if (/^(?:ERR_INVALID_ARG|ERR_OUT_OF_RANGE|ABORT_ERR)/.test(code ?? "")) return failureOf(new CfsError("INVALID", message));
   throw reason;
 }
 

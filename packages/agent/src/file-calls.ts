@@ -1,30 +1,28 @@
-/**
- * The calls on open files.
- *
- * Invariant: a change is answered only when it outlives this process. It is in /dev/shm, where the
- * next agent finds it, or else on the servers.
- */
+/** The calls on open files. */
 import { constants } from "node:fs";
 import { crc32 } from "node:zlib";
-import { areChangesKept } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { FileHandle } from "@cfs/library";
 import type { Call, Handlers } from "./call.ts";
 import { payloadBytesMax } from "./frame-format.ts";
+import { KeptWrites } from "./kept-writes.ts";
+import { LongRead } from "./long-read.ts";
 import { isAt, withParents } from "./name-calls.ts";
 import { accessOf, reopen } from "./open-files.ts";
 import type { OpenFiles } from "./open-files.ts";
 import { markBytesMax } from "./requests.ts";
 import type { FileName, Requests, WriteMark } from "./requests.ts";
+import type { Slabs } from "./slabs.ts";
 
 const { O_CREAT, O_EXCL, O_TRUNC } = constants;
 const creations: Readonly<Record<string, number>> = { w: O_CREAT | O_TRUNC, a: O_CREAT, x: O_CREAT | O_EXCL };
 
-async function keep(handle: FileHandle): Promise<void> {
-  if (!areChangesKept()) await handle.sync();
-}
-
-async function open(files: OpenFiles, { path, flags, note }: Requests["open"], { fs, channel, owner }: Call): Promise<object> {
+async function open(
+  files: OpenFiles,
+  kept: KeptWrites,
+  { path, flags, note }: Requests["open"],
+  { fs, channel, owner }: Call,
+): Promise<object> {
   files.mustHaveRoom();
   const creation = (await isAt(fs, path, note)) ? 0 : (creations[flags.charAt(0)] ?? 0);
   const attempt = (): Promise<FileHandle> => fs.open(path, accessOf(flags) | creation);
@@ -33,7 +31,7 @@ async function open(files: OpenFiles, { path, flags, note }: Requests["open"], {
     const stats = await handle.stat({ bigint: true });
     if (stats.isDirectory()) throw new CfsError("IS_DIRECTORY", "Is a directory");
     if ((creation & O_EXCL) !== 0) await channel.sendMore({ note: String(stats.ino) });
-    if (creation !== 0) await keep(handle);
+    if (creation !== 0) await kept.after(handle, 0);
     channel.signal.throwIfAborted();
     return { size: Number(stats.size), file: { id: files.add(handle, owner), ino: String(stats.ino), flags } };
   } catch (reason) {
@@ -44,7 +42,6 @@ async function open(files: OpenFiles, { path, flags, note }: Requests["open"], {
 
 async function writeAll(handle: FileHandle, data: Buffer, start: number): Promise<void> {
   for (let at = 0; at < data.length;) at += (await handle.write(data.subarray(at), { position: start + at })).bytesWritten;
-  await keep(handle);
 }
 
 /** Others may have appended before and after it. */
@@ -73,22 +70,28 @@ async function write(handle: FileHandle, request: Requests["write"], call: Call)
   return { end: sizeBefore + payload.length, lengthBytes: 0, crc: 0 };
 }
 
-export function fileCalls(files: OpenFiles): Handlers<"open" | "read" | "write" | "size" | "truncate" | "sync" | "close"> {
+export function fileCalls(files: OpenFiles, slabs: Slabs): Handlers<"open" | "read" | "write" | "size" | "truncate" | "sync" | "close"> {
+  const kept = new KeptWrites();
   const sync = async (name: FileName, call: Call): Promise<void> => {
     // The changes of an earlier agent were durable before this one connected.
     if (name.unsynced !== undefined || files.has(name.file.id)) await (await files.handleOf(name, call)).sync();
   };
   return {
-    open: (request, call) => open(files, request, call),
+    open: (request, call) => open(files, kept, request, call),
     async read(request, call) {
-      const handle = await files.handleOf(request, call);
+      await using read = new LongRead(await files.handleOf(request, call), slabs, request.start, request.end);
       for (let position = request.start; ; position += payloadBytesMax) {
-        const { bytesRead } = await handle.read(call.channel.space, 0, Math.min(payloadBytesMax, request.end - position), position);
+        const bytesRead = await read.next(call.channel.space);
         if (bytesRead < payloadBytesMax || position + bytesRead === request.end) return (call.replyBytes = bytesRead);
         await call.channel.sendMore({ part: bytesRead }, bytesRead);
       }
     },
-    write: async (request, call) => write(await files.handleOf(request, call), request, call),
+    async write(request, call) {
+      const handle = await files.handleOf(request, call);
+      const mark = await write(handle, request, call);
+      await kept.after(handle, call.payload.length);
+      return mark;
+    },
     size: async (request, call) => (await (await files.handleOf(request, call)).stat()).size,
     async truncate(request, call) {
       const handle = await files.handleOf(request, call);
