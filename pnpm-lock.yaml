@@ -165,6 +165,21 @@ importers:
         specifier: workspace:*
         version: link:../packages/core
 
+  packages/agent:
+    dependencies:
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/library':
+        specifier: workspace:*
+        version: link:../library
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+
   packages/api:
     dependencies:
       '@cfs/core':
@@ -207,6 +222,9 @@ importers:
 
   packages/cli:
     dependencies:
+      '@cfs/agent':
+        specifier: workspace:*
+        version: link:../agent
       '@cfs/api':
         specifier: workspace:*
         version: link:../api
@@ -219,6 +237,9 @@ importers:
       '@cfs/csi':
         specifier: workspace:*
         version: link:../csi
+      '@cfs/library':
+        specifier: workspace:*
+        version: link:../library
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount

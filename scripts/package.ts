@@ -13,8 +13,9 @@ import { checkCrossTools, machineCodeFor } from "./package/machine-code.ts";
 import { makeProgram } from "./package/program.ts";
 import { PackageProblem, put, root, thisRelease, tool } from "./package/tools.ts";
 import { makeTree } from "./package/tree.ts";
+import { wheel } from "./package/wheel.ts";
 
-const names = [...Object.keys(formats), "image"];
+const names = [...Object.keys(formats), "image", "wheel"];
 const usage = `npm run package -- [${names.join("|")}]… [--arch amd64|arm64|all] [--out DIR] [--fast] [--version VERSION] [--local DIR]`;
 const text = { type: "string" } as const;
 const options = { arch: text, out: text, fast: { type: "boolean" }, version: text, local: text } as const;
@@ -31,7 +32,7 @@ async function main(): Promise<void> {
     await makeProgram(resolve(values.local), release, machineCodeFor(ownArchitecture));
     return;
   }
-  const architectures = architecturesOf(values.arch);
+  const architectures = positionals.join() === "wheel" ? [] : architecturesOf(values.arch);
   for (const architecture of architectures) checkCrossTools(architecture);
   const out = resolve(values.out ?? join(root, "dist"));
   mkdirSync(out, { recursive: true });
@@ -57,7 +58,8 @@ async function main(): Promise<void> {
       forImage.push(orderOf("image"));
     }
     if (isWanted("image")) publish(scratch, image(forImage, release, scratch));
-    const packages = readdirSync(out).filter((name) => /^cfs.*\.(gz|tar|tgz|deb|rpm)$/.test(name));
+    if (isWanted("wheel")) publish(scratch, wheel(scratch, release.version));
+    const packages = readdirSync(out).filter((name) => /^cfs.*\.(gz|tar|tgz|deb|rpm|whl)$/.test(name));
     put(join(out, "SHA256SUMS"), tool("sha256sum", packages, { cwd: out }));
   } finally {
     rmSync(scratch, { recursive: true, force: true });

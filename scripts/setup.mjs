@@ -17,7 +17,7 @@ import { buildDashboard } from "./setup/dashboard.mjs";
 import { installGuestKernel } from "./setup/guest-kernel.mjs";
 import { installPackages } from "./setup/packages.mjs";
 import { buildNative } from "./setup/native.mjs";
-import { installMoto, installS3Clients } from "./setup/python.mjs";
+import { installMoto, installPythonChecks, installPythonUsers, installS3Clients } from "./setup/python.mjs";
 import { installSambaModule } from "./setup/samba-module.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
@@ -36,14 +36,14 @@ async function setUp() {
   const unlock = lockCheckout();
   try {
     const isTest = task.startsWith("test");
-    await checkSystem(isTest ? task : task === "package" && !rest.includes("--local") ? "package" : "run");
+    await checkSystem(isTest ? task : task === "package" && !rest.includes("--local") && rest.join() !== "wheel" ? "package" : "run");
     await installToolchain();
     await installPackages();
     await generateTypes();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
     const steps = [buildNative(), buildDashboard()];
-    if (isTest) steps.push(installMoto());
-    if (task === "test:system") steps.push(installS3Clients(), installSambaModule(), installGuestKernel());
+    if (isTest) steps.push(installMoto(), installPythonChecks());
+    if (task === "test:system") steps.push(installS3Clients(), installPythonUsers(), installSambaModule(), installGuestKernel());
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

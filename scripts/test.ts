@@ -1,6 +1,6 @@
 /**
- * `npm test` after the set-up: types, lint, format, tidy, Rust, the unit tests, one system test
- * of each product, and the data of releases.
+ * `npm test` after the set-up: types, lint, format, tidy, Python, Rust, the unit tests, one system
+ * test of each product, and the data of releases.
  *
  * vitest runs last, so that the whole output ends with its closing lines.
  */
@@ -16,6 +16,7 @@ const steps: readonly Step[] = [
   { name: "lint", command: ["oxlint"] },
   { name: "format", command: ["oxfmt", "--check"] },
   { name: "tidy", command: [node, here("tidy.ts")] },
+  { name: "python", command: [node, here("check-python.ts")] },
   { name: "native", command: [node, here("check-native.ts")] },
   { name: "unit tests, and one test of each product", command: ["vitest", "run", ...process.argv.slice(2)] },
 ];

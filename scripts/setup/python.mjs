@@ -21,3 +21,13 @@ export function installS3Clients() {
   const mountpoint = "s3torchconnectorclient==1.5.0; python_version < '3.15'";
   return install("s3-clients", "S3 clients", ["awscli==1.46.2", "boto3==1.45.8", "botocore==1.45.8", "pyarrow==27.0.0", mountpoint]);
 }
+
+export function installPythonChecks() {
+  return install("python-checks", "ruff and mypy", ["mypy==2.5.0", "ruff==0.17.8"]);
+}
+
+/** For test/python and test/bench/libraries. */
+export function installPythonUsers() {
+  const packages = ["fsspec==2026.9.0", "pandas==3.1.2", "pyarrow==27.0.0", "pytest==9.2.0", "s3fs==2026.9.0"];
+  return install("python-users", "fsspec, pandas and pytest", packages);
+}

@@ -60,6 +60,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   smb: ["core", "metrics", "native", "rpc", "client", "mount"],
   csi: ["core", "metrics", "native", "rpc", "api", "vfs", "client", "mount"],
   sync: ["core", "native", "object-store"],
+  agent: ["core", "native", "client", "library"],
   dashboard: ["core", "api", "server"],
   cli: [
     "core",
@@ -80,6 +81,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "smb",
     "csi",
     "sync",
+    "library",
+    "agent",
   ],
 };
 

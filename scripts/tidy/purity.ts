@@ -54,6 +54,7 @@ const rootPackages = new Set([
   "smb",
   "csi",
   "pool",
+  "agent",
   "cli",
   "dashboard",
   "traces",

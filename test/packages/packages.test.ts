@@ -75,7 +75,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
   });
 
   test("have checksums and licences", async () => {
-    expect((await must("sha256sum", "--check", "SHA256SUMS")).match(/: OK$/gm)).toHaveLength(5);
+    expect((await must("sha256sum", "--check", "SHA256SUMS")).match(/: OK$/gm)).toHaveLength(6);
     const licences = readFileSync(join(out, archive, "share/doc/cfs/licences.txt"), "utf8");
     // The second mention stands above the text.
     for (const name of [

@@ -30,6 +30,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   umount: async () => (await import("./commands/umount.ts")).umountCommand,
   enrol: async () => (await import("./commands/enrol.ts")).enrolCommand,
   gateway: async () => (await import("./commands/gateway.ts")).gatewayCommand,
+  agent: async () => (await import("./commands/agent.ts")).agentCommand,
   csi: async () => (await import("./commands/csi.ts")).csiCommand,
   kubernetes: async () => (await import("./commands/kubernetes.ts")).kubernetesCommand,
   conduit: async () => (await import("./commands/conduit.ts")).conduitCommand,

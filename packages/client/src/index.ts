@@ -19,7 +19,7 @@ export { addSessionMetrics } from "./session-metrics.ts";
 export { linesOfPage } from "@cfs/session";
 export type { FeedLine, FeedPage, WatchEvent } from "@cfs/session";
 export { enrolByTicket } from "./trade-ticket.ts";
-export { keepChangesIn, openChangesFile } from "./kept-files.ts";
+export { areChangesKept, keepChangesIn, openChangesFile } from "./kept-files.ts";
 export type { Keeping } from "./kept-files.ts";
 export type { Supervised } from "./resumed-session.ts";
 export type { Block, Miss, OpenWhole, Placing } from "./cache/block-store.ts";

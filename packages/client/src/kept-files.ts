@@ -60,6 +60,16 @@ export interface Keeping {
   end(): void;
 }
 
+let newest: { readonly kept: WeakRef<KeptChanges>; readonly path: string } | null = null;
+
+/**
+ * For a process with one session: would the next client find all that it has answered so far?
+ * systemd removes the files of a user from /dev/shm at the logout.
+ */
+export function areChangesKept(): boolean {
+  return newest?.kept.deref()?.isComplete === true && existsSync(newest.path);
+}
+
 /**
  * Null, with a word in the log, where this machine has no such memory: then a mount that is killed
  * loses what was on its way.
@@ -74,8 +84,10 @@ export function keepChanges(logger: Logger): Keeping | null {
       // A program goes on after its connection, and the map stays until it is collected.
       shared.release(0, keptMemoryBytes);
     };
+    newest = { kept: new WeakRef(keeping.kept), path };
     return { ...keeping, end };
   } catch (reason) {
+    newest = null;
     logger.warn("changes on their way do not outlive this process", { reason: CfsError.from(reason).message });
     return null;
   }
