@@ -29,7 +29,7 @@ function findingsOf({ level, head, consequences }: Problem): Finding[] {
 /** For the coordinator. */
 export function clusterView({ reasons: given, scene, isCurrent }: Omit<Sight, "space">): View {
   // An automatic drain can end before its warning is sent, and somebody must still pull the disk.
-  const reasons = given.map((one) => (one.code === "drive-retired" ? { ...one, level: "warning" } : one));
+  const reasons = given.map((one): Reason => (one.code === "drive-retired" ? { ...one, level: "warning" } : one));
   const endOf = (trouble: Trouble): string | null => {
     const { code, subject } = trouble;
     if (code === outage.code) return "the servers have a majority and serve again";
