@@ -62,6 +62,10 @@ export interface Backend {
   newImageId(source: string | null): Awaitable<string>;
   /** The new image is empty, or has what `source` had at one moment during the call. */
   createImage(id: string, source: string | null): Promise<void>;
+  /** Fails if retention or a flag keeps the image as it is. */
+  mustBeChangeable(id: string): Awaitable<void>;
+  /** Afterwards no other image needs this one, so its removal needs no space. */
+  separateCopies(id: string): Awaitable<void>;
   /** Succeeds also if the image does not exist. */
   removeImage(id: string): Promise<void>;
   /** 0 for an image that does not exist. */

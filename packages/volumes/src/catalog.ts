@@ -89,8 +89,10 @@ export class Catalog {
   async erase(old: VolumeRecord): Promise<void> {
     const { backend } = this.parts;
     const record = await this.save(old, { phase: "deleting", attachments: [] });
-    // A snapshot that outlived its volume would get its extents first, which takes time.
-    for (const { image } of [...record.snapshots, record]) await backend.removeImage(image);
+    // A copy that outlived its source would get its extents first, which takes time and quota.
+    const images = [...record.snapshots, record].map(({ image }) => image);
+    const rank = (image: string): number => Number(image === record.baseImage);
+    for (const image of images.sort((one, other) => rank(one) - rank(other))) await backend.removeImage(image);
     await backend.erase(record.name);
     for (const listener of this.listeners) listener(record.name, null);
   }
@@ -112,6 +114,11 @@ export class Catalog {
       await pause(clock, leavingPollMs);
     }
     return false;
+  }
+
+  async mustBeUnread(image: string, name: string): Promise<void> {
+    if (!(await this.staysClaimed(image))) return;
+    throw new CfsError("BUSY", `a client reads ${name}`, { details: { next: "disconnect it first; the log of the gateway names it" } });
   }
 
   /** As `attachments`, but gives a client that is leaving the time to do so. */

@@ -8,5 +8,6 @@ export { FileChunks } from "./local/file-chunks.ts";
 export { LocalBackend } from "./local/local-backend.ts";
 export { MemoryChunks } from "./local/memory-chunks.ts";
 export { S3Chunks } from "./s3/s3-chunks.ts";
+export { VolumeEvents } from "./volume-events.ts";
 export { Volumes } from "./volumes.ts";
 export type { VolumeInfo } from "./volumes.ts";

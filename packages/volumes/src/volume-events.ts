@@ -6,6 +6,7 @@
  */
 import { Periodic } from "@cfs/core";
 import type { Catalog } from "./catalog.ts";
+import { identityOf } from "./volume-record.ts";
 import type { Change, VolumeRecord } from "./volume-record.ts";
 
 export interface VolumeEvent extends Change {
@@ -15,7 +16,7 @@ export interface VolumeEvent extends Change {
 export class VolumeEvents {
   readonly listeners: Set<(event: VolumeEvent) => void> = new Set();
   readonly #catalog: Catalog;
-  readonly #seen = new Map<string, Pick<VolumeRecord, "image" | "version">>();
+  readonly #seen = new Map<string, { readonly identity: string; readonly version: number }>();
   /** This process changed these while it read the records. So what it read can be old. */
   readonly #overtaken = new Set<string>();
   readonly #poll: Periodic;
@@ -50,13 +51,13 @@ export class VolumeEvents {
 
   #compare(volume: string, record: VolumeRecord | null): void {
     const old = this.#seen.get(volume);
-    if (old !== undefined && old.image !== record?.image) {
+    if (old !== undefined && (record === null || old.identity !== identityOf(record))) {
       this.#seen.delete(volume);
       this.#report({ volume, type: "deleted", detail: "", at: this.#catalog.now(), version: old.version + 1 });
     }
     const seenVersion = this.#seen.get(volume)?.version ?? 0;
     if (record === null || record.version <= seenVersion) return;
-    this.#seen.set(volume, { image: record.image, version: record.version });
+    this.#seen.set(volume, { identity: identityOf(record), version: record.version });
     for (const change of record.history) if (change.version > seenVersion) this.#report({ volume, ...change });
   }
 

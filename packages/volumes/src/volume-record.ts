@@ -22,7 +22,16 @@ export interface SnapshotRecord {
 }
 
 export interface Change {
-  readonly type: "created" | "resized" | "attached" | "detached" | "fenced" | "snapshot-created" | "snapshot-deleted" | "deleted";
+  readonly type:
+    | "created"
+    | "resized"
+    | "attached"
+    | "detached"
+    | "fenced"
+    | "snapshot-created"
+    | "snapshot-deleted"
+    | "rolled-back"
+    | "deleted";
   /** The client, the snapshot, the source or the size. */
   readonly detail: string;
   readonly at: string;
@@ -38,6 +47,10 @@ export interface VolumeRecord {
   readonly image: string;
   readonly sizeBytes: number;
   readonly createdAt: string;
+  /** After a rollback: the image that the volume was created with. */
+  readonly firstImage?: string;
+  /** After a rollback: the image of that snapshot. */
+  readonly baseImage?: string;
   /** What it was cloned or imported from. */
   readonly source: string | null;
   readonly phase: "creating" | "importing" | "ready" | "deleting";
@@ -74,6 +87,11 @@ export function checkSize(sizeBytes: number): number {
   throw new CfsError("INVALID", `a volume cannot have ${sizeBytes} bytes`, {
     details: { next: `use a multiple of 4 KiB up to ${formatBytes(sizeBytesMax)}, such as 512M or 20G` },
   });
+}
+
+/** Differs from that of an earlier volume with the same name. */
+export function identityOf({ image, firstImage = image }: VolumeRecord): string {
+  return firstImage;
 }
 
 /** The volume itself, or one of its snapshots. */

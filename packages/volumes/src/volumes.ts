@@ -12,6 +12,7 @@ import type { Backend } from "./backend.ts";
 import { Catalog, inUse } from "./catalog.ts";
 import type { VolumeParts } from "./catalog.ts";
 import { randomId } from "./random-id.ts";
+import { prepareRemoval, rollBack } from "./rollback.ts";
 import {
   checkName,
   checkSize,
@@ -32,7 +33,7 @@ export interface AttachmentInfo {
 }
 
 export interface VolumeInfo extends Pick<VolumeRecord, "name" | "sizeBytes" | "createdAt" | "source" | "epoch"> {
-  /** In a cluster, the path of its data below /.volumes. */
+  /** In a cluster, the path of its data below /.volumes. A rollback changes it. */
   readonly id: string;
   readonly state: "creating" | "importing" | "available" | "in-use" | "deleting";
   /** Includes the data that it shares with snapshots and clones. */
@@ -94,6 +95,11 @@ export class Volumes {
     });
   }
 
+  /** The volume gets the content and the size of the snapshot. All its snapshots stay. */
+  rollback(name: string, snapshot: string): Promise<VolumeInfo> {
+    return this.catalog.change(name, async (old) => this.#info(await rollBack(this.catalog, old, checkName(snapshot, "snapshot"))));
+  }
+
   /** With `epoch`, a writer asks, and it must still be the current one. */
   resize(name: string, sizeBytes: number, epoch?: number): Promise<VolumeInfo> {
     return this.catalog.change(name, async (record) => {
@@ -121,7 +127,7 @@ export class Volumes {
             details: { next: `delete them with it: cfs volume delete ${name} --snapshots` },
           });
         }
-        for (const { image } of [record, ...record.snapshots]) await this.#mustBeUnread(image, name);
+        for (const { image } of [record, ...record.snapshots]) await this.catalog.mustBeUnread(image, name);
       }
       return this.catalog.erase(record);
     });
@@ -222,14 +228,10 @@ export class Volumes {
   }
 
   async #deleteSnapshot(record: VolumeRecord, { name, image }: SnapshotRecord): Promise<void> {
-    await this.#mustBeUnread(image, `${record.name}@${name}`);
+    await this.catalog.mustBeUnread(image, `${record.name}@${name}`);
+    await prepareRemoval(this.catalog, image, `${record.name}@${name}`);
     const snapshots = record.snapshots.filter((one) => one.name !== name);
     await this.catalog.removeGarbage(await this.catalog.save(record, { snapshots, garbage: image }, "snapshot-deleted", name));
-  }
-
-  async #mustBeUnread(image: string, name: string): Promise<void> {
-    if (!(await this.catalog.staysClaimed(image))) return;
-    throw new CfsError("BUSY", `a client reads ${name}`, { details: { next: "disconnect it first; the log of the gateway names it" } });
   }
 
   async #info(record: VolumeRecord): Promise<VolumeInfo> {

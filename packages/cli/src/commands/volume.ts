@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { formatBytes, shownText } from "@cfs/core";
 import type { VolumeInfo } from "@cfs/volumes/gateway";
 import type { Command } from "commander";
+import { confirm } from "../input/confirm.ts";
 import { flag, parseSize, UsageError } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
@@ -141,6 +142,30 @@ function snapshotCommand(ui: Ui): Command {
     });
 }
 
+function rollbackCommand(ui: Ui): Command {
+  return newCommand({
+    name: "rollback",
+    description: "set a detached volume back to a snapshot; all its snapshots stay",
+    examples: [
+      ["cfs volume rollback db@monday", "asks first"],
+      ["cfs volume rollback db@monday --yes", "in a script"],
+    ],
+  })
+    .argument("<snapshot>", "VOLUME@SNAPSHOT")
+    .option("--yes", "do not ask")
+    .action(async (text: string, { yes }: { yes?: true }, command: Command) => {
+      const [, name, snapshot] = /^(.*?)@(.*)$/s.exec(text) ?? [];
+      if (name === undefined) throw new UsageError("a rollback needs VOLUME@SNAPSHOT", `list the snapshots: cfs volume describe ${text}`);
+      if (!yes) {
+        const keep = `to keep it, first run: cfs volume snapshot ${name}@NAME`;
+        if (!process.stdin.isTTY) throw new UsageError(`a rollback discards what ${name} holds now`, `add --yes; ${keep}`);
+        await confirm(`Discard what ${name} holds now, and go back to ${snapshot}?`, ui);
+      }
+      const volume = await withVolumes(command, ui, (call) => call("rollback", { name, snapshot }));
+      ui.result(volume, () => ui.print(`rolled back volume ${name} to ${snapshot}; it has ${formatBytes(volume.sizeBytes)}`));
+    });
+}
+
 function cloneCommand(ui: Ui): Command {
   return newCommand({
     name: "clone",
@@ -210,7 +235,16 @@ export function volumeCommand(ui: Ui): Command {
       ["cfs gateway nbd", "serve it at nbd://127.0.0.1/db"],
     ],
   });
-  const makers = [createCommand, listCommand, describeCommand, resizeCommand, deleteCommand, snapshotCommand, cloneCommand];
+  const makers = [
+    createCommand,
+    listCommand,
+    describeCommand,
+    resizeCommand,
+    deleteCommand,
+    snapshotCommand,
+    rollbackCommand,
+    cloneCommand,
+  ];
   for (const make of [...makers, attachCommand, detachCommand, importCommand, exportCommand])
     command.addCommand(withVolumeOptions(make(ui)));
   return command.addCommand(certificatesCommand(ui));

@@ -11,6 +11,7 @@ export interface VerbResults {
   create: VolumeInfo;
   clone: VolumeInfo;
   snapshot: VolumeInfo;
+  rollback: VolumeInfo;
   resize: VolumeInfo;
   delete: { deleted: string };
   attach: AttachmentInfo;
@@ -86,6 +87,7 @@ export function volumeVerbs(volumes: Volumes, uriOf: (exportName: string) => str
     create: taking({ name, sizeBytes: "number" }, (it) => volumes.create(it.name, it.sizeBytes)),
     clone: taking({ name, source: "string" }, (it) => volumes.clone(it.source, it.name)),
     snapshot: taking({ name, snapshot: "string" }, (it) => volumes.snapshot(it.name, it.snapshot)),
+    rollback: taking({ name, snapshot: "string" }, (it) => volumes.rollback(it.name, it.snapshot)),
     resize: taking({ name, sizeBytes: "number" }, (it) => volumes.resize(it.name, it.sizeBytes)),
     delete: taking({ name, withSnapshots: "boolean?" }, (it) =>
       volumes.delete(it.name, it.withSnapshots).then(() => ({ deleted: it.name })),

@@ -12,10 +12,12 @@
 import { hash } from "node:crypto";
 import { CfsError, lockEndMax, Serial } from "@cfs/core";
 import type { InodeNumber, Logger, Random } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { GuardedVfs, LockRange } from "@cfs/vfs";
 import type { Backend, Claim, Disk } from "../backend.ts";
 import { randomId } from "../random-id.ts";
+import { identityOf } from "../volume-record.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { ClusterDisk } from "./cluster-disk.ts";
 import { LazyCopies } from "./lazy-copies.ts";
@@ -87,11 +89,11 @@ export class ClusterBackend implements Backend {
   }
 
   async save(record: VolumeRecord): Promise<void> {
-    const { name, version, image } = record;
+    const { name, version } = record;
     const overtaken = new CfsError("AGAIN", `another command has changed volume ${name} meanwhile`, { details: { next: "try again" } });
     await using file = await this.#files.open(`records/${name}`, version === 1 ? "create" : "write");
     const old = await this.load(name);
-    if ((old?.version ?? 0) !== version - 1 || (old?.image ?? image) !== image) throw overtaken;
+    if ((old?.version ?? 0) !== version - 1 || identityOf(old ?? record) !== identityOf(record)) throw overtaken;
     const bytes = Buffer.from(JSON.stringify(record));
     if ((await unless(["EXISTS"], () => this.#vfs.setXattr(file.ino, recordPrefix + version, bytes, xattrCreate, false, root))) === null)
       throw overtaken;
@@ -149,6 +151,18 @@ export class ClusterBackend implements Backend {
     await using file = await this.#files.open(id, "create");
     if (source !== null) await this.#copies.begin(source, id);
     await this.#vfs.sync(file.handle, false);
+  }
+
+  async mustBeChangeable(id: string): Promise<void> {
+    const found = await unless(gone, async () => this.#vfs.getAttributes(await this.#files.find(id)));
+    if (found === null || !isSealed(found.attributes)) return;
+    throw new CfsError("NOT_PERMITTED", `/.volumes/${id} is locked by retention, a legal hold or chattr`, {
+      details: { next: `see the lock: cfs admin retention show /.volumes/${id}` },
+    });
+  }
+
+  separateCopies(id: string): Promise<void> {
+    return this.#copies.separateCopies(id);
   }
 
   async removeImage(id: string): Promise<void> {

@@ -51,10 +51,14 @@ export class LazyCopies {
   async remove(image: string): Promise<void> {
     const source = await unless(gone, () => this.sourceOf(image));
     await unless(gone, () => this.#mark(image, removalMark));
-    for (const copy of (await unless(gone, () => this.#marked(image, copyMark))) ?? []) await this.#separate(image, copy);
+    await this.separateCopies(image);
     await this.#files.remove([image]);
     await this.#removeNotes(image);
     if (source !== null) await this.#unmark(source, copyMark + image);
+  }
+
+  async separateCopies(image: string): Promise<void> {
+    for (const copy of (await unless(gone, () => this.#marked(image, copyMark))) ?? []) await this.#separate(image, copy);
   }
 
   /** An incomplete copy reports what its source had. */

@@ -74,6 +74,12 @@ export class LocalBackend<C extends Chunk> implements Backend {
     await this.#store.flush();
   }
 
+  /** A chunk store has no retention. */
+  mustBeChangeable(): void {}
+
+  /** Each copy has its own map from the start. */
+  separateCopies(): void {}
+
   async removeImage(id: string): Promise<void> {
     const image = this.#store.table.images.get(id);
     await image?.gate.alone(() => {
