@@ -52,7 +52,7 @@ export const directoryCalls: CallsAbout<
     managed: {
       ...ofTenant,
       hasEscapes: true,
-      shown: ({ directories }, { has }) => ({ directories: directories.filter(({ path }) => has(path)) }),
+      shown: (reply, { has }) => ({ ...reply, directories: reply.directories.filter(({ path }) => has(path)) }),
     },
     ...reading,
     isInDashboard: true,

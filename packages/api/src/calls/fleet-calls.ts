@@ -12,5 +12,10 @@ export const fleetCalls: CallsAbout<"hostList" | "gatewayList" | "volumeList"> =
     viewed: (reply) => ({ ...reply, gateways: reply.gateways.map((one) => (one.kind === "nbd" ? one : { ...one, serves: [] })) }),
   },
   // The name of a volume is like that of a tenant.
-  volumeList: { ...list, viewed: hasNoNames },
+  volumeList: {
+    ...list,
+    viewed: (reply) => ({ ...reply, volumes: reply.volumes.map((one) => ({ ...one, snapshots: [] })) }),
+    // The handler takes the tenant from the caller.
+    managed: { by: ["tenant-admin"], pathOf: () => null },
+  },
 };

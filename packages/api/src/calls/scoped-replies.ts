@@ -14,7 +14,7 @@ export async function within<One extends Parameters<Scope["find"]>[0]>(scope: Sc
 
 export async function scopedQuotas(reply: QuotaListReply, scope: Scope): Promise<QuotaListReply> {
   const ofDirectories = reply.quotas.filter(({ kind }) => kind === "directory").map((quota) => ({ ...quota, inode: quota.id }));
-  return { next: reply.next, quotas: (await within(scope, ofDirectories)).map(({ inode: _inode, ...quota }) => quota) };
+  return { ...reply, quotas: (await within(scope, ofDirectories)).map(({ inode: _inode, ...quota }) => quota) };
 }
 
 export async function scopedSnapshots(reply: SnapshotListReply, scope: Scope): Promise<SnapshotListReply> {

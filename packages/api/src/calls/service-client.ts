@@ -7,7 +7,7 @@ import type { Calls } from "./definition.ts";
 export type ServiceClient<Service> = {
   readonly [Name in keyof Service]: Service[Name] extends Method<infer Kind, infer Request, infer Reply>
     ? (
-        request: keyof Request extends "isPoll" ? Request | void : Request,
+        request: keyof Request extends "isPoll" | "page" ? Request | void : Request,
       ) => Kind extends "unary" ? Promise<Reply> : AsyncGenerator<Reply, void, void>
     : never;
 };
