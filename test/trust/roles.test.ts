@@ -126,6 +126,21 @@ describe.skipIf(whyNot !== null)("the roles of a cluster", () => {
       expect.soft(await cfs(viewer, line).catch(String), line).not.toMatch(/canary|ended with [^3]/);
   });
 
+  test("no search and no cursor tells a hidden name", async () => {
+    for (const name of ["snapshotList", "quotaList", "policyList", "events"]) {
+      const request = { page: { search: "CANARY" } };
+      expect.soft(await operator.hear(name, request), name).toMatch(/"matchCount":[1-9]/);
+      for (const holder of name === "events" ? [viewer] : [viewer, tenant])
+        expect.soft(await holder.hear(name, request), name).toContain('"matchCount":0');
+    }
+    for (const [name, order] of Object.entries({ snapshotList: "name", quotaList: "-name", policyList: "-path" })) {
+      const request = { page: { order, limit: 1 } };
+      expect.soft(await operator.hear(name, request), name).toMatch(/"next":"\[[^\]]*canary/);
+      expect.soft(await viewer.hear(name, request), name).toMatch(/^(?!.*canary).*"next":"\[/);
+    }
+    expect(await tenant.hear("keyList", { page: { search: "canary" } })).toContain('"matchCount":0');
+  });
+
   test("an operator destroys nothing", async () => {
     await operator.call("policySet", setting("/shop", "trash=2d snapshots.every=1d snapshots.keep=5"));
     await operator.call("trashSet", { path: "/shop", keepMs: 3 * dayMs });

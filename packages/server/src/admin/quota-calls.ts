@@ -3,11 +3,16 @@ import type { Quota as QuotaRecord, QuotaListReply, QuotaListRequest, QuotaSetRe
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, patchedSettings, shownText } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import type { ListRules } from "@cfs/core/paging";
 import { shownName } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
 import { accountKinds, accountName, measures } from "@cfs/namespace";
 import type { Account, Quota, QuotaReport } from "@cfs/namespace";
+import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
+import { batchesOf } from "../lists/long-lists.ts";
+import type { LongLists } from "../lists/long-lists.ts";
+import { seesPaths } from "../lists/seen-paths.ts";
 import type { Policies } from "../policies/policies.ts";
 import { recordsAt } from "../policies/policy-paths.ts";
 import { quotaOf, quotaSettings } from "../policies/policy-stores.ts";
@@ -63,7 +68,22 @@ function usedShare(report: QuotaReport): number {
   return Math.max(...measures.map((measure) => report.used[measure] / (report[measure].soft || report[measure].hard || Infinity)));
 }
 
-async function listed(engine: QuotaPorts, { target, after, onlyFullest }: QuotaListRequest, caller: Caller): Promise<QuotaListReply> {
+function rulesFor(caller: Caller): ListRules<QuotaReport> {
+  const hasPaths = seesPaths(caller);
+  const nameOf = ({ kind, id, path }: QuotaReport): string => (kind === "directory" && hasPaths ? shownName(path) : `${kind} ${id}`);
+  return {
+    textOf: (quota) => `${nameOf(quota)} ${quota.state}`,
+    keyOf: (quota) => [-usedShare(quota), quota.kind, quota.id],
+    orders: { name: nameOf, bytes: ({ used }) => used.bytes, inodes: ({ used }) => used.inodes },
+  };
+}
+
+async function listed(
+  engine: QuotaPorts,
+  lists: LongLists,
+  { target, after, onlyFullest, page: query }: QuotaListRequest,
+  caller: Caller,
+): Promise<QuotaListReply> {
   if (target) return { quotas: [recordOf(await existing(engine, target))], next: "" };
   const own = (await TenantRealm.of(engine, caller))?.tenant.root;
   const { trees } = engine.shards.first.state;
@@ -71,6 +91,16 @@ async function listed(engine: QuotaPorts, { target, after, onlyFullest }: QuotaL
   const all = (await engine.quotas.list()).filter(
     ({ kind, id }) => own === undefined || (kind === "directory" && trees.isWithin(id as InodeNumber, own)),
   );
+  if (query) {
+    const list = {
+      id: `quotas ${seesPaths(caller)}`,
+      tenantId: callingTenant(caller),
+      rules: rulesFor(caller),
+      batches: () => batchesOf(all),
+    };
+    const found = await lists.page(list, query);
+    return { quotas: (await engine.quotas.report(found.rows)).map(recordOf), next: "", page: found.page };
+  }
   const rest = onlyFullest
     ? all.sort((one, other) => usedShare(other) - usedShare(one))
     : all
@@ -82,7 +112,11 @@ async function listed(engine: QuotaPorts, { target, after, onlyFullest }: QuotaL
   return { quotas: (await engine.quotas.report(page)).map(recordOf), next: last === undefined ? "" : accountName(last) };
 }
 
-export function quotaCalls(engine: QuotaPorts, policies: Policies): Pick<ServingCalls, "quotaSet" | "quotaList" | "quotaRemove"> {
+export function quotaCalls(
+  engine: QuotaPorts,
+  policies: Policies,
+  lists: LongLists,
+): Pick<ServingCalls, "quotaSet" | "quotaList" | "quotaRemove"> {
   return {
     quotaSet: async (request, context) => {
       const account = await accountOf(engine, request.target);
@@ -95,7 +129,7 @@ export function quotaCalls(engine: QuotaPorts, policies: Policies): Pick<Serving
       await engine.snapshots.flushMounts();
       return { quota: (await engine.quotas.report([account])).map(recordOf)[0] ?? null };
     },
-    quotaList: (request, context) => listed(engine, request, context),
+    quotaList: (request, context) => listed(engine, lists, request, context),
     quotaRemove: async ({ target }) => {
       // A mount may still hold a rename of the directory.
       await engine.snapshots.flushMounts();

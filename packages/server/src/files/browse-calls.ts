@@ -5,11 +5,12 @@
 import { setImmediate } from "node:timers/promises";
 import type { BrowseDirectoryReply, BrowseDirectoryRequest, BrowsedEntry, FileFacts, FileVersion } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { discardsInode, isDraftName } from "@cfs/core";
+import type { Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
-import { deletedAt, deletedEntry, listDeleted } from "./deleted-entries.ts";
-import { searchNames } from "./name-search.ts";
+import type { LongLists } from "../lists/long-lists.ts";
+import { deletedAt, deletedEntry, deletedPage, listDeleted } from "./deleted-entries.ts";
+import { directoryList, isBrowsed } from "./directory-list.ts";
 import { Reach, spelled, wayTo } from "./reach.ts";
 import type { ReachPorts } from "./reach.ts";
 
@@ -20,7 +21,7 @@ function factsOf({ kind, sizeBytes, entryCount, uid, gid, mode, mtimeSec, mtimeN
   return { kind, sizeBytes, entryCount, uid, gid, mode, modifiedMs: mtimeSec * 1000 + Math.floor(mtimeNsec / 1e6) };
 }
 
-async function listDirectory(reach: Reach, request: BrowseDirectoryRequest): Promise<BrowseDirectoryReply> {
+async function listDirectory(reach: Reach, lists: LongLists, request: BrowseDirectoryRequest): Promise<BrowseDirectoryReply> {
   const { views } = reach.engine;
   const snapshot = request.snapshot === "" ? null : await reach.snapshot(request.snapshot);
   const path = reach.path(request.path, snapshot);
@@ -29,15 +30,22 @@ async function listDirectory(reach: Reach, request: BrowseDirectoryRequest): Pro
   const head = { path: spelled(path), top: spelled(reach.path("", snapshot)), facts: end && factsOf(end) };
   if (end?.kind !== "directory") return { ...head, entries: [], next: 0 };
   const cut = snapshot?.cut ?? live;
-  const step = { ...request, limit: request.limit || pageEntries };
-  const { found, next } = await searchNames(async (after, limit) => views.list(cut, end.ino, after, limit), step);
-  const describe = async ({ ino, name }: NamedDirent): Promise<BrowsedEntry[]> => {
-    const inode = ino === discardsInode || isDraftName(name) ? null : await views.inode(cut, ino);
-    const isGone = snapshot !== null && (present?.kind !== "directory" || (await views.dirent(live, present.ino, name)) === null);
-    return inode === null ? [] : [{ name: spelled(name), facts: factsOf(inode), isGone }];
+  const isGone =
+    snapshot && (async (name: Name) => present?.kind !== "directory" || (await views.dirent(live, present.ino, name)) === null);
+  // The order of a large directory can be old, so each name is looked up again.
+  const describe = async ({ name }: NamedDirent): Promise<BrowsedEntry[]> => {
+    const dirent = await views.dirent(cut, end.ino, name);
+    const inode = dirent && (await views.inode(cut, dirent.ino));
+    return inode === null ? [] : [{ name: spelled(name), facts: factsOf(inode), isGone: (await isGone?.(name)) ?? false }];
   };
-  const entries = (await Promise.all(found.map(describe))).flat();
-  return { ...head, entries, next };
+  const describeAll = async (dirents: readonly NamedDirent[]): Promise<BrowsedEntry[]> => (await Promise.all(dirents.map(describe))).flat();
+  if (request.page) {
+    const list = directoryList({ views, cut, directory: end, tenantId: reach.tenantId, isGone }, request.page);
+    const { rows, page } = await lists.page(list, request.page);
+    return { ...head, entries: await describeAll(rows.map(({ dirent }) => dirent)), next: 0, page };
+  }
+  const { entries, isEnd } = await views.list(cut, end.ino, request.after, request.limit || pageEntries);
+  return { ...head, entries: await describeAll(entries.filter(isBrowsed)), next: isEnd ? 0 : (entries.at(-1)?.cookie ?? 0) };
 }
 
 /** Each change of a file sets its ctime. */
@@ -70,9 +78,12 @@ async function versionsOf(reach: Reach, path: string, signal: AbortSignal): Prom
   return versions;
 }
 
-export function browseCalls(engine: ReachPorts): Pick<ServingCalls, "browseDirectory" | "browseVersions" | "browseTrash"> {
+export function browseCalls(
+  engine: ReachPorts,
+  lists: LongLists,
+): Pick<ServingCalls, "browseDirectory" | "browseVersions" | "browseTrash"> {
   return {
-    browseDirectory: async (request, context) => listDirectory(await Reach.of(engine, context), request),
+    browseDirectory: async (request, context) => listDirectory(await Reach.of(engine, context), lists, request),
     browseVersions: async (request, context) => {
       const reach = await Reach.of(engine, context);
       const path = reach.path(request.path);
@@ -81,7 +92,8 @@ export function browseCalls(engine: ReachPorts): Pick<ServingCalls, "browseDirec
     },
     browseTrash: async (request, context) => {
       const reach = await Reach.of(engine, context);
-      return listDeleted(reach, reach.path(request.path), request.after);
+      const path = reach.path(request.path);
+      return request.page ? deletedPage(reach, lists, path, request.page) : listDeleted(reach, path, request.after);
     },
   };
 }

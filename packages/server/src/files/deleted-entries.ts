@@ -1,16 +1,19 @@
 /**
  * Finds entries of the trash for a caller without a mount.
  *
- * Invariants: each call reads a bounded part of the trash. A cursor has no name, because it can
+ * Invariants: each step reads a bounded part of the trash. A cursor has no name, because it can
  * point at an entry of another tenant.
  */
 import type { BrowseTrashReply, DeletedEntry } from "@cfs/api";
 import { CfsError, isDraftPath } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import type { ListRules, PageQuery } from "@cfs/core/paging";
 import type { Ports } from "@cfs/engine";
 import { live, nameBytesMax } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import type { ListedTrash, TrashPage, TrashQuery } from "@cfs/session/server";
+import { batchRows } from "../lists/long-lists.ts";
+import type { Batch, LongLists } from "../lists/long-lists.ts";
 import { above, namesOf, spelled, wayTo } from "./reach.ts";
 import type { Reach } from "./reach.ts";
 
@@ -106,4 +109,26 @@ export async function listDeleted(reach: Reach, path: string, cursor: string): P
     isBelow ||= after === null;
   }
   return paused(after);
+}
+
+const rules: ListRules<DeletedEntry> = {
+  textOf: ({ path }) => path,
+  keyOf: ({ deletedMs, id, path }) => [-deletedMs, id, path.slice(path.lastIndexOf("/"))],
+  orders: { path: (one) => one.path, size: (one) => one.sizeBytes, owner: (one) => one.uid, deleted: (one) => one.deletedMs },
+};
+
+export async function deletedPage(reach: Reach, lists: LongLists, path: string, query: PageQuery): Promise<BrowseTrashReply> {
+  // Only a scan that ends within this call sets it, as that of an empty trash does.
+  let isUnset = false;
+  async function* batches(): AsyncGenerator<Batch<DeletedEntry>, void, void> {
+    let cursor = "";
+    do {
+      const step = await listDeleted(reach, path, cursor);
+      [cursor, isUnset] = [step.next, step.isUnset];
+      // A step that pauses has read about so many or more, also if none lay below the path.
+      yield { rows: step.entries, readCount: Math.max(step.entries.length, cursor === "" ? 0 : listPagesMin * batchRows) };
+    } while (cursor !== "");
+  }
+  const { rows, page } = await lists.page({ id: `trash ${path}`, tenantId: reach.tenantId, rules, batches }, query);
+  return { entries: rows, next: "", isUnset, page };
 }

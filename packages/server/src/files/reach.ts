@@ -98,6 +98,10 @@ export class Reach {
     throw new CfsError("NOT_FOUND", "your tenant has no directory any more", { details: { next: "ask an operator to restore it" } });
   }
 
+  get tenantId(): string | null {
+    return this.#tenant?.id ?? null;
+  }
+
   /** What was deleted earlier has never been the tenant's. */
   get sinceMs(): number {
     return (this.#tenant?.createdSec ?? 0) * 1000;

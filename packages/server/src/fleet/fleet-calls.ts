@@ -1,17 +1,15 @@
-/** The admin calls about hosts, gateways and volumes, on the coordinator. */
+/** The admin calls about hosts and gateways, on the coordinator. */
 import type { Gateway, GatewayListReply, Load, Node } from "@cfs/api";
 import type { NodeReports, ServingCalls } from "@cfs/cluster";
-import { rootInode } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Ports } from "@cfs/engine";
 import { frontEndsOf } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
 import { byName, hostList } from "./host-list.ts";
 import type { LastHosts } from "./last-hosts.ts";
-import { volumeList } from "./volume-list.ts";
 
 export interface FleetParts {
-  readonly engine: Ports<"shards" | "sessions" | "views">;
+  readonly engine: Ports<"sessions">;
   readonly status: { readonly nodes: readonly Node[] };
   readonly reports: NodeReports;
   readonly hosts: LastHosts;
@@ -19,7 +17,7 @@ export interface FleetParts {
   readonly clock: Clock;
 }
 
-export type FleetCalls = Pick<ServingCalls, "hostList" | "gatewayList" | "volumeList">;
+export type FleetCalls = Pick<ServingCalls, "hostList" | "gatewayList">;
 
 const gatewaysMax = 500;
 const servedMax = 8;
@@ -49,10 +47,5 @@ export function fleetCalls({ engine, status, reports, hosts, loads, clock }: Fle
       return hostList(servers, fronts(), request);
     },
     gatewayList: ({ isPoll = false }) => gatewayList(fronts(), loads, isPoll),
-    volumeList: async (request) => {
-      const { state } = engine.shards.first;
-      const owners = [{ id: "", name: "", root: rootInode }, ...state.trust().tenants.values()];
-      return await volumeList(engine.views, owners, fronts(), request);
-    },
   };
 }

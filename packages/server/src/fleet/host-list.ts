@@ -4,6 +4,8 @@
  * Invariant: a client names its host itself, so its figures never replace those of a server.
  */
 import type { Host, HostListReply, HostListRequest, MemoryUse } from "@cfs/api";
+import { pageOf } from "@cfs/core/paging";
+import type { ListRules } from "@cfs/core/paging";
 import { staleMs } from "./front-ends.ts";
 import type { FrontEnd } from "./front-ends.ts";
 
@@ -47,19 +49,46 @@ function rankOf({ state, isStale, servers, gatewayCount }: Host): number {
   return [state === "down", state === "silent" || isStale, servers.length > 0, gatewayCount > 0, true].indexOf(true);
 }
 
+const rules: ListRules<Host> = {
+  textOf: ({ name, state, versions, servers, gatewayCount, mountCount }) =>
+    [
+      name,
+      state,
+      ...versions,
+      ...servers.map((number) => `server ${number}`),
+      gatewayCount > 0 ? "gateways" : "",
+      mountCount > 0 ? "mounts" : "",
+    ].join(" "),
+  keyOf: (host) => [rankOf(host), host.name],
+  orders: {
+    name: ({ name }) => name,
+    state: ({ state }) => state,
+    release: ({ versions }) => versions.join(),
+    cpu: ({ figures }) => figures?.cpuShare ?? -1,
+    memory: ({ figures }) => (figures === null ? -1 : figures.memoryUsedBytes / Math.max(1, figures.memoryBytes)),
+    load: ({ figures }) => figures?.load ?? -1,
+    budget: ({ serverMemory }) => serverMemory?.residentBytes ?? -1,
+  },
+};
+
 export function hostList(
   servers: readonly HostedServer[],
   fronts: readonly FrontEnd[],
-  { search, countMax }: HostListRequest,
+  { search, countMax, page: query }: HostListRequest,
 ): HostListReply {
   const serversByHost = Map.groupBy(servers, ({ host }) => host);
   const frontsByHost = Map.groupBy(fronts, ({ host }) => host);
   // These have not been seen since the coordinator began.
   frontsByHost.delete("");
-  const found = [...new Set([...serversByHost.keys(), ...frontsByHost.keys()])]
-    .map((name) => hostOf(name, serversByHost.get(name) ?? [], frontsByHost.get(name) ?? []))
-    .filter(({ name, versions }) => [name, ...versions].some((text) => text.toLowerCase().includes(search.toLowerCase())))
-    .toSorted((one, other) => rankOf(one) - rankOf(other) || byName(one.name, other.name));
-  const hosts = found.slice(0, countMax || hostsMax);
-  return { hosts, omittedCount: found.length - hosts.length };
+  const all = [...new Set([...serversByHost.keys(), ...frontsByHost.keys()])].map((name) =>
+    hostOf(name, serversByHost.get(name) ?? [], frontsByHost.get(name) ?? []),
+  );
+  const { rows: hosts, page } = query
+    ? pageOf(all, rules, query)
+    : pageOf(
+        all,
+        { ...rules, textOf: ({ name, versions }) => [name, ...versions].join(" ") },
+        { search, order: "", after: "", limit: countMax || hostsMax },
+      );
+  return { hosts, omittedCount: page.matchCount - hosts.length, ...(query && { page }) };
 }

@@ -2,26 +2,39 @@
  * The volumes of a cluster, read from their files (packages/volumes/src/cluster). It needs no
  * gateway, and takes no lease from one, so it can lack the writes of the last moment.
  *
- * Invariants: only the records of one page are read. Clients write them, so any text can be there.
+ * Invariants: only the records of one page are read, unless the order needs all. Clients write
+ * them, so any text can be there.
  */
-import type { Volume, VolumeListReply, VolumeListRequest } from "@cfs/api";
+import type { Volume, VolumeListReply, VolumeListRequest, VolumeSnapshot } from "@cfs/api";
 import { gatewayFolders, isDefect } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { matcherOf, PageWindow } from "@cfs/core/paging";
+import type { ListRules, PageQuery } from "@cfs/core/paging";
 import type { Port } from "@cfs/engine";
 import { live } from "@cfs/namespace";
-import type { Tenant } from "@cfs/namespace";
+import { directoryBatches } from "../lists/directory-batches.ts";
+import type { Batch, LongLists } from "../lists/long-lists.ts";
 import type { FrontEnd } from "./front-ends.ts";
 import { byName } from "./host-list.ts";
+import type { Owner } from "./owners.ts";
 
 type Views = Pick<Port<"views">, "dirent" | "inode" | "list" | "xattrText">;
-/** A tenant, or the root with an empty id and name. */
-type Owner = Pick<Tenant, "id" | "name" | "root">;
-type Facts = Pick<Volume, "state" | "sizeBytes" | "usedBytes" | "snapshotCount">;
+type Facts = Pick<Volume, "state" | "sizeBytes" | "usedBytes" | "snapshotCount" | "snapshots">;
+
+export interface VolumeSources {
+  readonly views: Views;
+  readonly lists: LongLists;
+  readonly owners: readonly Owner[];
+  readonly fronts: readonly FrontEnd[];
+  readonly tenantId: string | null;
+}
 
 interface Found {
   readonly owner: Owner;
   readonly name: string;
   readonly ino: InodeNumber;
+  /** Only if the order needs them. */
+  readonly facts?: Facts;
 }
 
 const recordPrefix = "trusted.cfs.record.";
@@ -31,9 +44,29 @@ const pageMax = 1_000;
 const readsAtOnce = 32;
 const gatewaysMax = 8;
 const phases = ["creating", "importing", "ready", "deleting"] as const;
-const unknown: Facts = { state: "unknown", sizeBytes: 0, usedBytes: 0, snapshotCount: 0 };
+const unknown: Facts = { state: "unknown", sizeBytes: 0, usedBytes: 0, snapshotCount: 0, snapshots: [] };
+const snapshotsMax = 200;
+
+const rules: ListRules<Found> = {
+  textOf: ({ owner, name }) => `${owner.name} ${name}`,
+  keyOf: ({ owner, name }) => [owner.name, name],
+  orders: {
+    name: ({ name }) => name,
+    state: ({ facts = unknown }) => facts.state,
+    size: ({ facts = unknown }) => facts.sizeBytes,
+    used: ({ facts = unknown }) => facts.usedBytes,
+    snapshots: ({ facts = unknown }) => facts.snapshotCount,
+  },
+};
 
 const isSize = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
+const isName = (value: unknown): value is string => typeof value === "string" && /^[A-Za-z0-9][\w.-]{0,63}$/.test(value);
+
+function snapshotOf(value: unknown): VolumeSnapshot[] {
+  const { name, createdAt } = Object(value) as Record<string, unknown>;
+  const timeMs = typeof createdAt === "string" ? Date.parse(createdAt) : 0;
+  return isName(name) ? [{ name, timeMs: isSize(timeMs) ? timeMs : 0 }] : [];
+}
 
 /** Null for what is no record of format 1. */
 export function parseVolumeRecord(text: string): (Omit<Facts, "usedBytes"> & { readonly image: string }) | null {
@@ -47,7 +80,7 @@ export function parseVolumeRecord(text: string): (Omit<Facts, "usedBytes"> & { r
   const state = phases.find((known) => known === phase);
   if (format !== 1 || state === undefined || !isSize(sizeBytes) || !Array.isArray(snapshots)) return null;
   if (typeof image !== "string" || !/^[\w-]{1,64}\/[\w-]{1,64}$/.test(image)) return null;
-  return { state, sizeBytes, snapshotCount: snapshots.length, image };
+  return { state, sizeBytes, snapshotCount: snapshots.length, snapshots: snapshots.slice(0, snapshotsMax).flatMap(snapshotOf), image };
 }
 
 async function find(views: Views, { root }: Owner, path: string, kind: "file" | "directory"): Promise<InodeNumber | null> {
@@ -61,19 +94,20 @@ async function find(views: Views, { root }: Owner, path: string, kind: "file" | 
   return ino;
 }
 
-async function namesOf(views: Views, owner: Owner, budget: { names: number }): Promise<Found[]> {
-  const directory = await find(views, owner, "records", "directory");
-  // Any user may make such a directory where there is none. Gateways use only that of root.
-  if (directory === null || (await views.inode(live, directory))?.uid !== 0) return [];
-  const found: Found[] = [];
-  for (let cookie = 0; budget.names > 0;) {
-    const { entries, isEnd } = await views.list(live, directory, cookie, pageMax);
-    budget.names -= Math.max(1, entries.length);
-    for (const { name, ino } of entries) if (/^[A-Za-z0-9][\w.-]{0,63}$/.test(name)) found.push({ owner, name, ino });
-    if (isEnd) break;
-    cookie = entries.at(-1)?.cookie ?? cookie;
+export async function hasVolume(views: Views, owner: Owner, name: string): Promise<boolean> {
+  return isName(name) && (await find(views, owner, `records/${name}`, "file")) !== null;
+}
+
+async function* namesOf(views: Views, owners: readonly Owner[]): AsyncGenerator<Found[], void, void> {
+  for (const { owner, directory } of await inSteps(owners, async (one) => ({
+    owner: one,
+    directory: await find(views, one, "records", "directory"),
+  }))) {
+    // Any user may make such a directory where there is none. Gateways use only that of root.
+    if (directory === null || (await views.inode(live, directory))?.uid !== 0) continue;
+    for await (const entries of directoryBatches(views, live, directory))
+      yield entries.filter(({ name }) => isName(name)).map(({ name, ino }) => ({ owner, name, ino }));
   }
-  return found;
 }
 
 /** As `cfs volume list`: a clone that is not complete has what its source had. */
@@ -86,7 +120,7 @@ async function usedBytesOf(views: Views, owner: Owner, image: string): Promise<n
   return noted !== null && isSize(Number(noted)) ? Number(noted) : inode.allocatedBytes;
 }
 
-async function factsOf(views: Views, { owner, ino }: Found): Promise<Facts> {
+async function readFacts(views: Views, { owner, ino }: Found): Promise<Facts> {
   const names = (await views.inode(live, ino))?.xattrNames.filter((name) => name.startsWith(recordPrefix)) ?? [];
   const newest = names.toSorted(byName).at(-1);
   const record = newest === undefined ? null : parseVolumeRecord((await views.xattrText(live, ino, newest)) ?? "");
@@ -101,32 +135,52 @@ async function inSteps<Item, Result>(items: readonly Item[], read: (item: Item) 
   return results;
 }
 
+/** Its shard can be dark. */
+function factsOf(views: Views, found: Found): Promise<Facts> {
+  return readFacts(views, found).catch((reason: unknown) => {
+    if (isDefect(reason)) throw reason;
+    return unknown;
+  });
+}
+
+function describe(views: Views, fronts: readonly FrontEnd[], rows: readonly Found[]): Promise<Volume[]> {
+  const gateways = fronts.filter(({ gateway, state }) => gateway?.kind === "nbd" && state === "connected");
+  return inSteps(rows, async (found) => {
+    const { name, owner } = found;
+    const users = gateways.filter(({ tenantId, gateway }) => tenantId === owner.id && gateway?.serves.includes(name) === true);
+    const openOn = users.slice(0, gatewaysMax).map(({ host, gateway }) => `${host} (${gateway?.address})`);
+    return { name, tenant: owner.name, ...(await factsOf(views, found)), openOn };
+  });
+}
+
+export async function volumePage({ views, lists, owners, fronts, tenantId }: VolumeSources, query: PageQuery): Promise<VolumeListReply> {
+  const [fits, needsFacts] = [matcherOf(query.search), query.order !== "" && !query.order.endsWith("name")];
+  const withFacts = async (found: Found): Promise<Found> => ({ ...found, facts: { ...(await factsOf(views, found)), snapshots: [] } });
+  async function* batches(): AsyncGenerator<Batch<Found>, void, void> {
+    for await (const all of namesOf(views, owners)) {
+      const rows = all.filter((found) => fits(rules.textOf(found)));
+      yield { rows: needsFacts ? await inSteps(rows, withFacts) : rows, readCount: all.length };
+    }
+  }
+  const { rows, page } = await lists.page({ id: "volumes", tenantId, rules, batches }, query);
+  return { volumes: await describe(views, fronts, rows), totalCount: page.matchCount, page };
+}
+
+/** For a request without `page`, which counts rows. Its reply has no space for the snapshots. */
 export async function volumeList(
   views: Views,
   owners: readonly Owner[],
   fronts: readonly FrontEnd[],
   { search, countMax, skipCount }: VolumeListRequest,
 ): Promise<VolumeListReply> {
-  const budget = { names: namesMax };
-  const all = (await inSteps(owners, (owner) => namesOf(views, owner, budget)))
-    .flat()
-    .filter(({ owner, name }) => `${owner.name} ${name}`.toLowerCase().includes(search.toLowerCase()))
-    .toSorted((one, other) => byName(one.owner.name, other.owner.name) || byName(one.name, other.name));
-  const gateways = fronts.filter(({ gateway, state }) => gateway?.kind === "nbd" && state === "connected");
-  const volumes = await inSteps(all.slice(skipCount, skipCount + (countMax || pageMax)), async (found) => {
-    const { name, owner } = found;
-    // Its shard can be dark.
-    const facts = await factsOf(views, found).catch((reason: unknown) => {
-      if (isDefect(reason)) throw reason;
-      return unknown;
-    });
-    const users = gateways.filter(({ tenantId, gateway }) => tenantId === owner.id && gateway?.serves.includes(name) === true);
-    return {
-      name,
-      tenant: owner.name,
-      ...facts,
-      openOn: users.slice(0, gatewaysMax).map(({ host, gateway }) => `${host} (${gateway?.address})`),
-    };
-  });
-  return { volumes, totalCount: all.length };
+  const query = { search, order: "", after: "", limit: skipCount + (countMax || pageMax) };
+  const window = new PageWindow(rules, query);
+  let readCount = 0;
+  for await (const all of namesOf(views, owners)) {
+    for (const found of all) window.add(found);
+    if ((readCount += Math.max(1, all.length)) >= namesMax) break;
+  }
+  const first = window.cut(query);
+  const volumes = await describe(views, fronts, first?.rows.slice(skipCount) ?? []);
+  return { volumes: volumes.map((one) => ({ ...one, snapshots: [] })), totalCount: first?.page.matchCount ?? 0 };
 }

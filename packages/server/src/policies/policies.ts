@@ -4,13 +4,13 @@
  *
  * Invariant: one change runs at a time, so none gets between the check of another and its records.
  */
+import { setImmediate } from "node:timers/promises";
 import type { PolicyDirectory, PolicySetRequest, PolicyShowReply, PolicySource, PolicyStep, PolicyWish } from "@cfs/api";
 import { CfsError, patchedSettings, policyNames, policyTable, rootInode, Serial, settingsOf, settingText } from "@cfs/core";
 import type { InodeNumber, Name, PolicyName, SettingsPatch } from "@cfs/core";
 import { directoryAt, ViewTree } from "@cfs/engine";
 import type { Directory } from "@cfs/engine";
 import { live } from "@cfs/namespace";
-import { callingGrants, limitedRoleOf } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "./tenant-realm.ts";
 import { lineOf, parentPath, pathOfSpelling, spelledPath } from "./policy-paths.ts";
@@ -19,6 +19,8 @@ import type { Step } from "./policy-plan.ts";
 import { mustHaveRoom, policyStores, readRecords } from "./policy-stores.ts";
 import { mustHaveRight } from "./setting-rights.ts";
 import type { RightsPorts } from "./setting-rights.ts";
+import { batchRows } from "../lists/long-lists.ts";
+import { seesPaths } from "../lists/seen-paths.ts";
 
 /** Without retention, retention.after has no effect either. */
 const groupOf = (name: string): string => name.replace(/\..*/, "");
@@ -119,7 +121,14 @@ export class Policies {
   /** With the paths that the directories have now, and sorted by them. */
   async list(limit: number): Promise<PolicyDirectory[]> {
     // A page that polls must not make the mounts wait, and neither must a viewer.
-    if (limit === 0 && limitedRoleOf(callingGrants(this.#caller)) !== "viewer") await this.#engine.snapshots.flushMounts();
+    if (limit === 0 && seesPaths(this.#caller)) await this.#engine.snapshots.flushMounts();
+    const found = [...(await this.byDirectory(limit)).values()];
+    // The order of hidden paths would tell a viewer something about them.
+    return seesPaths(this.#caller) ? found.sort((one, other) => (one.path < other.path ? -1 : 1)) : found;
+  }
+
+  async byDirectory(limit = 0): Promise<Map<InodeNumber, PolicyDirectory>> {
+    let readCount = 0;
     const tree = new ViewTree(this.#engine.views, live, rootInode);
     const realm = await TenantRealm.of(this.#engine, this.#caller);
     const found = new Map<InodeNumber, PolicyDirectory>();
@@ -128,6 +137,7 @@ export class Policies {
       const paths = new Set<string>();
       for (const [root, { path: oldPath, settings }] of [...records].reverse()) {
         if (limit > 0 && found.size >= limit && !found.has(root)) continue;
+        if (++readCount % batchRows === 0) await setImmediate();
         // The directories of others must not use up the limit.
         if (realm !== null && !(await realm.holds({ root, path: oldPath }))) continue;
         const now = await tree.pathOfDirectory(root);
@@ -140,7 +150,7 @@ export class Policies {
         found.set(root, { path: spelledPath(path), settings: all, isDeleted: now === null });
       }
     }
-    return [...found.values()].sort((one, other) => (one.path < other.path ? -1 : 1));
+    return found;
   }
 
   async show(text: string, isPoll = false): Promise<PolicyShowReply> {

@@ -8,4 +8,5 @@ export { DashboardSite } from "../dashboard/site.ts";
 export { RestoreHost } from "../files/restore-host.ts";
 export { HttpServer } from "../http/http-server.ts";
 export { NodeInsight } from "../insight/node-insight.ts";
+export { withPagedReplies } from "../lists/paged-replies.ts";
 export { openService } from "../service.ts";
