@@ -4,8 +4,8 @@
  */
 import type { ScrubProgress } from "@cfs/api";
 import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
-import type { Command } from "commander";
-import type { ServerFlags } from "../admin/admin-client.ts";
+import { type Command, Option } from "commander";
+import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { runJob } from "../admin/run-job.ts";
 import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -16,6 +16,7 @@ import { exitByHealth, newCommand } from "./command.ts";
 interface ScrubFlags extends ServerFlags {
   readonly drive?: string;
   readonly rate?: number;
+  readonly stop?: true;
 }
 
 type Compared = Pick<ScrubProgress, "shardsCompared" | "shardsIncomplete" | "differingReplicas">;
@@ -82,6 +83,11 @@ export async function runScrub({ server, drive, rate }: ScrubFlags, ui: Ui): Pro
   });
 }
 
+async function stopScrub({ server }: ServerFlags, ui: Ui): Promise<void> {
+  const reply = await withAdmin(server, ui, (admin) => admin.scrubStop({}));
+  ui.result(reply, () => ui.print(reply.isStopped ? "stopped the scrub" : "nobody has started a scrub"));
+}
+
 export function adminScrubCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "scrub",
@@ -94,5 +100,6 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
   })
     .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseHexId)
     .option("--rate <rate>", "the maximum speed in bytes per second (default: no limit)", flag(orNoLimit(parseRate)))
-    .action((flags: ScrubFlags) => exitByHealth(ended, runScrub(flags, ui)));
+    .addOption(new Option("--stop", "stop the scrub that was started elsewhere, such as in the dashboard").conflicts(["drive", "rate"]))
+    .action((flags: ScrubFlags) => (flags.stop ? stopScrub(flags, ui) : exitByHealth(ended, runScrub(flags, ui))));
 }

@@ -8,6 +8,7 @@ import type { IncomingMessage } from "node:http";
 import { adminCalls, adminService, mustBeRequestOf, slowMs, trustCalls, trustService } from "@cfs/api";
 import type { AdminService, TrustService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
 import type { CallContext, Handlers, UnaryMethod } from "@cfs/rpc";
 import { mayCall } from "@cfs/trust";
 import { callRefusal } from "../trust/call-refusal.ts";
@@ -15,6 +16,7 @@ import { peerName } from "../trust/cluster-trust.ts";
 import type { LinkParts } from "./links.ts";
 
 export interface JsonCallParts extends Pick<LinkParts, "clock" | "trust"> {
+  readonly logger: Logger;
   readonly calls: Handlers<AdminService>;
   /** Missing without certificates. */
   readonly trustCalls?: Handlers<TrustService> | undefined;
@@ -92,12 +94,28 @@ export async function jsonCall(parts: JsonCallParts, asked: string, json: unknow
   const onlyReads = "audit" in definition && definition.audit === null;
   const signal = onlyReads ? AbortSignal.any([context.signal, late.signal]) : late.signal;
   try {
-    return await Promise.race([replyOf(handlerOf(parts, name)(request, { ...context, signal }), reply), timedOut]);
+    const result = handlerOf(parts, name)(request, { ...context, signal });
+    const isLong = "isJob" in definition && Symbol.asyncIterator in result;
+    return await Promise.race([isLong ? begun(parts, name, result) : replyOf(result, reply), timedOut]);
   } catch (reason) {
     throw withReleaseHint(reason);
   } finally {
     cancel();
   }
+}
+
+/**
+ * A job can take days. Its first message shows that it was not refused, and this server reads the
+ * rest in place of the browser. The history of events gets the result.
+ */
+async function begun({ logger }: JsonCallParts, name: string, job: AsyncIterable<unknown>): Promise<[]> {
+  const messages = job[Symbol.asyncIterator]();
+  let last = await messages.next();
+  const follow = async (): Promise<void> => {
+    while (last.done !== true) last = await messages.next();
+  };
+  follow().catch((reason: unknown) => logger.warn("a job of the dashboard has ended early", { name, reason: CfsError.from(reason).text }));
+  return [];
 }
 
 async function replyOf(result: ReturnType<AnyHandler>, reply: AnyMethod["reply"]): Promise<unknown> {
