@@ -50,6 +50,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "client",
     "sites",
     "cluster",
+    "s3",
+    "volumes",
   ],
   pool: ["core", "metrics", "native", "namespace", "vfs", "session", "fuse"],
   volumes: ["core", "metrics", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],

@@ -34,6 +34,8 @@ import type { Service, ServiceParts } from "./service.ts";
 import { SiteHost } from "./sites/site-host.ts";
 import type { SiteHostParts } from "./sites/site-host.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
+import { withPagedReplies } from "./lists/paged-replies.ts";
+import { Changers } from "./stores/changers.ts";
 import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
@@ -58,6 +60,7 @@ export class Node {
   readonly #insight: NodeInsight;
   readonly #sites: SiteHost;
   readonly #restores: RestoreHost;
+  readonly #changers: Changers;
   readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
@@ -89,6 +92,7 @@ export class Node {
     this.#insight = this.#openInsight();
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
+    this.#changers = new Changers(clock, () => this.#restores.entrance);
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
@@ -210,6 +214,7 @@ export class Node {
       insight: this.#insight,
       sites: this.#sites,
       restores: this.#restores,
+      changers: this.#changers,
       ...this.#view,
       shards,
       directReads: { tickets: this.#parts.tickets, addressOf: (node: number) => this.#addressOf(node) },
@@ -289,7 +294,7 @@ export class Node {
    */
   adminCalls(onShutdown: () => void): Handlers<AdminService> {
     const [calls, trust] = [withCheckedCallers(withVisibleWaits(this.#calls(onShutdown))), this.#parts.trust()];
-    return auditedCalls(managedCalls(calls, trust?.check), {
+    return auditedCalls(withPagedReplies(managedCalls(calls, trust?.check)), {
       audit: trust?.audit ?? null,
       onAction: (action) => this.#insight.onAction(action),
     });
@@ -412,6 +417,7 @@ export class Node {
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
       ["the replicator", () => this.#sites.close()],
       ["the restores", () => this.#restores.close()],
+      ["changes of volumes and buckets", () => this.#changers.close()],
       ["the service", () => this.#serving.close()],
       ["the time", async () => this.#parts.time.save()],
       ["the history", () => this.#insight.close()],

@@ -54,6 +54,9 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     const change = fc.constantFrom("maintenance", "drain", "remove-node", "remove-drive", "create-tenant");
     return fc.record({ name: text, path, change, servers: few(count) });
   }
+  // The verb "create" would start a process for each request.
+  if (method === adminService.volumeChange)
+    return fc.record({ verb: fc.constantFrom("resize", "snapshot", "clone"), tenant: text, name: text, source: text, sizeBytes: size });
   const defaults = Object.entries(method.request.decode(new Uint8Array()));
   const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));
   if (method !== adminService.tierSet) return fc.record(fields);

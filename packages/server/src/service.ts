@@ -38,10 +38,13 @@ import type { RestoreHost, RestorePorts } from "./files/restore-host.ts";
 import { Metrics } from "./http/metrics.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
+import { LongLists } from "./lists/long-lists.ts";
 import { Policies } from "./policies/policies.ts";
 import { PairBook } from "./sites/pair-book.ts";
 import { siteCalls } from "./sites/site-calls.ts";
 import type { SiteHost } from "./sites/site-host.ts";
+import type { Changers } from "./stores/changers.ts";
+import { storeCalls } from "./stores/store-calls.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
 
@@ -50,6 +53,7 @@ export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "
   readonly insight: NodeInsight;
   readonly sites: SiteHost;
   readonly restores: RestoreHost;
+  readonly changers: Changers;
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;
@@ -138,7 +142,7 @@ export async function openService(parts: ServiceParts, { startedMs }: ServiceOpt
 }
 
 type CallsParts = Omit<ServiceParts, "insight" | "drives"> &
-  Omit<AdminParts, "pairs" | "policies"> & {
+  Omit<AdminParts, "pairs" | "policies" | "lists"> & {
     readonly engine: RestorePorts & Ports<"outlook" | "others">;
     readonly turns: Serial;
     readonly upgrade: Upgrade;
@@ -147,18 +151,22 @@ type CallsParts = Omit<ServiceParts, "insight" | "drives"> &
 /** The admin calls of the coordinator. Sites and restores use this epoch until `stack` ends. */
 function openCalls(stack: AsyncDisposableStack, given: CallsParts): ServingCalls {
   const { engine } = given;
-  const parts = { ...given, pairs: new PairBook(engine), policies: new Policies(engine) };
+  const parts = { ...given, pairs: new PairBook(engine), policies: new Policies(engine), lists: stack.use(new LongLists(given.clock)) };
   stack.defer(parts.sites.attach(parts.pairs));
   const restores = stack.use(parts.restores.attach(engine, parts.policies));
   const calls = {
     ...adminHandlers(parts),
     ...siteCalls(parts),
+    ...storeCalls(parts),
     ...maintenanceCalls(parts),
     ...previewCall(parts),
     ...timeCalls(parts.time),
     ...upgradeCalls(parts.upgrade),
   };
-  return refusedWhileDark(engine.shards.team, confinedToTenants(engine, { ...calls, ...browseCalls(engine), ...restores.calls }));
+  return refusedWhileDark(
+    engine.shards.team,
+    confinedToTenants(engine, { ...calls, ...browseCalls(engine, parts.lists), ...restores.calls }),
+  );
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */

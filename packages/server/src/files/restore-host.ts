@@ -124,7 +124,7 @@ export class RestoreHost {
     };
     await book.rewrite((all) => [job, ...all.map((old) => (isRepeatedBy(old, job) ? { ...old, state: "repeated" as const } : old))]);
     if (this.#isClosed) throw new CfsError("AGAIN", "this server is stopping");
-    const run = new RestoreRun({ clock, entrance: () => this.#entrance, inEpoch: (work) => this.#inEpoch(work) }, job.id, plan, caller);
+    const run = new RestoreRun({ clock, entrance: () => this.entrance, inEpoch: (work) => this.#inEpoch(work) }, job.id, plan, caller);
     const ended = run
       .run()
       .then((ending) => this.#inEpoch((epoch) => this.#end(epoch.book, job.id, ending)))
@@ -161,7 +161,8 @@ export class RestoreHost {
     this.#parts.record({ kind: "restore", level: isDone ? "note" : "warning", subject: id, text });
   }
 
-  get #entrance(): Entrance {
+  /** How a child process connects to this server. */
+  get entrance(): Entrance {
     const secrets = this.#parts.trust()?.cluster.secrets ?? null;
     const credentials = secrets && { key: secrets.key, certificate: secrets.certificate, authorities: secrets.authorities };
     return { clusterId: this.#parts.drives.clusterId, listen: this.#listen(), credentials };

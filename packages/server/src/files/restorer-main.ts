@@ -5,21 +5,17 @@
  * Invariant: it ends with its server, and at its first defect.
  */
 import type { RestoreResult } from "@cfs/api";
-import { connectGateway, Restore, restoreSnapshot, UserTrash } from "@cfs/client";
+import { Restore, restoreSnapshot, UserTrash } from "@cfs/client";
 import type { ApplyResult, ConnectedVfs } from "@cfs/client";
-import { callOn, CfsError, defects, silentLogger, systemClock } from "@cfs/core";
+import { callOn, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { beginChild, callsOfParent, endWith } from "@cfs/core/child";
-import { clusterSecurity } from "@cfs/rpc";
+import { beginChild, callsOfParent } from "@cfs/core/child";
+import { connectOwnClient, endAtFirstDefect, fail } from "./own-client.ts";
 import { protocolVersion } from "./restorer-protocol.ts";
 import type { HostCalls, Order, RestorerCalls, Step } from "./restorer-protocol.ts";
 
 const reportEveryMs = 500;
 const nothing = { changedCount: 0, removedCount: 0, unchangedCount: 0, clonedBytes: 0, olderCount: 0, takenCount: 0, settings: [] };
-
-function fail(reason: unknown): void {
-  endWith(reason instanceof CfsError ? reason.text : String(reason instanceof Error ? reason.stack : reason));
-}
 
 class Restorer implements RestorerCalls {
   readonly #stopped = new AbortController();
@@ -28,15 +24,7 @@ class Restorer implements RestorerCalls {
   async run(id: string): Promise<RestoreResult> {
     let entrance = await host.report(this.#step);
     setInterval(() => void host.report(this.#step).then((newer) => (entrance = newer), fail), reportEveryMs);
-    const { listen, clusterId } = entrance;
-    const connected = await connectGateway(silentLogger, {
-      server: { host: ["0.0.0.0", "::"].includes(listen.host) ? "127.0.0.1" : listen.host, port: listen.port },
-      home: "",
-      nodeSecurity: () => entrance.credentials && clusterSecurity(systemClock(), clusterId, entrance.credentials),
-      name: `restore ${id}`,
-      isRepeatable: true,
-      settings: { atime: "noatime" },
-    });
+    const connected = await connectOwnClient(`restore ${id}`, () => entrance);
     try {
       const order = await host.begin(connected.remote.clientId);
       this.#stopped.signal.throwIfAborted();
@@ -76,7 +64,6 @@ class Restorer implements RestorerCalls {
 }
 
 beginChild("cfs-restorer", process.argv[2] === String(protocolVersion));
-process.on("uncaughtException", fail);
-defects.onDefect = fail;
+endAtFirstDefect();
 const restorer = new Restorer();
 const host: HostCalls = callsOfParent<HostCalls>((name, args) => callOn(restorer, name, args));
