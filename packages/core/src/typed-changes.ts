@@ -3,7 +3,7 @@
  * spelling has one meaning. A browser loads this file, so it imports nothing of Node.
  */
 import { parseDuration } from "./typed-durations.ts";
-import { countBetween, parseRate } from "./typed-numbers.ts";
+import { countBetween, parseRate, parseSize } from "./typed-numbers.ts";
 import { orNoLimit, orNone, within } from "./typed-values.ts";
 
 export { hostNameOf } from "./host-label.ts";
@@ -23,6 +23,13 @@ const keepMax = 1_999;
 export const parseGrace: Reader = within(parseDuration, "1s", "168h");
 export const parseKeep: Reader = countBetween(1, keepMax);
 export const parseKeepDaily: Reader = orNone(countBetween(0, keepMax));
+/** 0 means never. */
+export const parseExpiryDays: Reader = orNone(countBetween(0, 1_000_000));
+
+/** Decimal sizes such as 20GB are rarely whole blocks, so they are rounded up. */
+export function parseVolumeSize(text: string): number {
+  return /[kmgt]b\s*$/i.test(text) ? Math.ceil(parseSize(text) / 4096) * 4096 : parseSize(text);
+}
 
 /** The limits of a tenant or a machine. 0 means none. */
 export const limitReaders: Readonly<Record<"rate" | "ops" | "weight" | "latency", Reader>> = {

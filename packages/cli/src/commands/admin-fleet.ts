@@ -70,7 +70,8 @@ async function runVolumeList({ server, search = "" }: SearchFlags, ui: Ui): Prom
       if (page.volumes.length === 0 || all.length >= page.totalCount) return all;
     }
   });
-  ui.result({ volumes }, () => {
+  // Only the pages of the dashboard have the snapshots, so an empty list would mislead.
+  ui.result({ volumes: volumes.map(({ snapshots: _snapshots, ...volume }) => volume) }, () => {
     if (volumes.length === 0) ui.print(search === "" ? "there is no volume; see: cfs volume create --help" : "no volume fits this search");
     else ui.table(["volume", "tenant", "state", "size", "used", "snapshots", "open on"], volumes.map(volumeRow));
   });
