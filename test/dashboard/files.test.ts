@@ -67,17 +67,29 @@ async function undoFinishedRestore(page: Page, operator: Operator): Promise<void
 }
 
 async function filterLargeDirectory(page: Page, operator: Operator): Promise<void> {
-  execFileSync("sh", ["-ec", "mkdir many; cd many; seq -f name-%04g 1200 | xargs touch; sync ."], { cwd: operator.mount.path });
+  execFileSync("sh", ["-ec", "mkdir many; cd many; seq -f name-%04g 1200 | xargs touch; echo text >name-0777; sync name-0777 ."], {
+    cwd: operator.mount.path,
+  });
   await follow(page, "Back to the present");
   await page.getByLabel("Go to a name or path").fill("/many");
   await press(page, "Go");
-  await expectText(page, "Present files", /1,200 entries/);
+  await expectText(page, "Present files", /1,200 entries[^]*name-0001[^]*1 to 25 of 1,200/);
+  execFileSync("sh", ["-ec", "rm many/name-000[12]; sync many"], { cwd: operator.mount.path });
+  await page.getByRole("group", { name: "Pages: Entries", exact: true }).getByText("Next").press("Enter");
+  await expectText(page, "Present files", /Modified\s+name-0026[^]*24 to 48 of 1,198/i);
+  await page.getByRole("group", { name: "Entries", exact: true }).getByRole("button", { name: "Size" }).press("Enter");
+  await expectText(page, "Present files", /Modified\s+name-0777[^]*1 to 25 of/i);
   await page.getByLabel("Filter: Entries", { exact: true }).fill("NAME 99");
-  await expectText(page, "Present files", /The search is complete/);
-  expect(await page.getByRole("link", { name: /^name-/ }).count()).toBe(21);
+  await expect.poll(() => page.getByRole("link", { name: /^name-/ }).count(), { timeout: 60_000 }).toBe(21);
   await expectAccessible(page);
+  await page.route("**/browseDirectory", async (route) => {
+    const reply = (await (await route.fetch()).json()) as { page?: object };
+    await route.fulfill({ json: { ...reply, page: { ...reply.page, readCount: 500_000 } } });
+  });
   await page.getByLabel("Filter: Entries", { exact: true }).fill("other");
-  await expectText(page, "Present files", /No name in this directory fits/);
+  await expectText(page, "Present files", /^(?![^]*No row fits)[^]*500,000 rows so far/);
+  await page.unrouteAll({ behavior: "wait" });
+  await expectText(page, "Present files", /No row fits/);
 }
 
 test.skipIf(whySkipped("the page Files") !== null)(

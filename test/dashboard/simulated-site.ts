@@ -20,6 +20,7 @@ import {
   RestoreHost,
   SignIns,
   Waits,
+  withPagedReplies,
 } from "@cfs/server/testing";
 import type { OpenEngine, SimCluster } from "@cfs/testkit/scale";
 import { standInForMounts, StandInNodes } from "./stand-ins.ts";
@@ -106,7 +107,7 @@ async function adminCallsOn({ servers }: SimCluster, engine: OpenEngine, clock: 
   const restores = new RestoreHost(parts as never, () => ({ host: "127.0.0.1", port: 0 }));
   const { admin } = await openService({ ...parts, insight, restores, engine } as never, { startedMs: 0 });
   await admin?.status.askNodes();
-  return { ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) };
+  return withPagedReplies({ ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) } as never);
 }
 
 export async function serveSimulatedSite(cluster: SimCluster): Promise<SimulatedSite> {

@@ -24,6 +24,6 @@ export function learnServers(nodes: ReplyOf<"nodeList">["nodes"]): void {
 export function withServers(command: string): string {
   // A quoted name may look like a flag.
   const bare = command.replaceAll(/\\.|\$'(?:\\.|[^'\\])*'|'[^']*'/g, "_");
-  const asksServer = /^cfs (?:admin|fsck|mount|policy|status|top)\b/.test(command) && !/ --(?:help|server)\b/.test(bare);
+  const asksServer = /^cfs (?:admin|fsck|mount|policy|status|top|volume)\b/.test(command) && !/ --(?:help|server)\b/.test(bare);
   return asksServer && servers !== defaultServer ? `${command} --server ${shellWord(servers)}` : command;
 }

@@ -39,6 +39,10 @@ export function mountName({ host, mountpoint }: { readonly host: string; readonl
   return host === "" ? "(not seen since the server's start)" : shown(`${host}:${mountpoint}`);
 }
 
+export function withTenant({ name, tenant }: { readonly name: string; readonly tenant: string }): string {
+  return shown(tenant === "" ? name : `${name} (tenant ${tenant})`);
+}
+
 const unknownUid = 2 ** 32 - 1;
 
 /** Files have only numbers. `name` is the one that the server's machine has for it. */

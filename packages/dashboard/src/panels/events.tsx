@@ -7,6 +7,8 @@ import { base, useCall } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Sentence } from "../parts/manual.tsx";
+import { Pager, Search } from "../parts/pager.tsx";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { clockTime } from "../text.ts";
 
@@ -14,10 +16,10 @@ const filters = [
   [false, "All"],
   [true, "Problems"],
 ] as const;
-const countMax = 500;
+const countMax = 10_000;
 
 function EventList({ events }: { readonly events: readonly ClusterEvent[] }): JSX.Element {
-  const days = Map.groupBy(events.toReversed(), ({ timeMs }) => new Date(timeMs).toLocaleDateString("en-GB", { dateStyle: "full" }));
+  const days = Map.groupBy(events, ({ timeMs }) => new Date(timeMs).toLocaleDateString("en-GB", { dateStyle: "full" }));
   return (
     <>
       {[...days].map(([day, ofDay]) => (
@@ -48,31 +50,40 @@ function EventList({ events }: { readonly events: readonly ClusterEvent[] }): JS
 export function RecentEventsPanel(): JSX.Element {
   return (
     <LoadedPanel title="Latest events" aside={<a href={`${base}events`}>All events</a>} answer={useCall("events", { countMax: 5 })}>
-      {({ events }) => (events.length === 0 ? <p class="unknown">Nothing has happened yet.</p> : <EventList events={events} />)}
+      {({ events }) =>
+        events.length === 0 ? <p class="unknown">Nothing has happened yet.</p> : <EventList events={events.toReversed()} />
+      }
     </LoadedPanel>
   );
 }
 
 export function EventsPanel(): JSX.Element {
   const [isProblems, setIsProblems] = useState(false);
-  const [search, setSearch] = useState("");
-  const fits = ({ level, text }: ClusterEvent): boolean =>
-    !(isProblems && level === "note") && text.toLowerCase().includes(search.toLowerCase());
+  const { answer, paging } = useServedPage(
+    "events",
+    { countMax },
+    { everyMs: 3_000, limit: 50, alsoSearch: isProblems ? "is:problem" : "" },
+  );
+  const choose = (value: boolean): void => {
+    setIsProblems(value);
+    paging.change({});
+  };
   const controls = (
     <div class="actions">
-      <input type="search" aria-label="Search the events" placeholder="Search" onInput={(event) => setSearch(event.currentTarget.value)} />
-      <Choice label="Which events" options={filters} value={isProblems} onChoose={setIsProblems} />
+      <Search label="Search the events" paging={paging} />
+      <Choice label="Which events" options={filters} value={isProblems} onChoose={choose} />
     </div>
   );
   return (
-    <LoadedPanel title="History" aside={controls} answer={useCall("events", { countMax })}>
+    <LoadedPanel title="History" aside={controls} answer={answer}>
       {({ events, omittedCount }) => (
         <>
-          {events.some(fits) ? (
-            <EventList events={events.filter(fits)} />
+          {events.length > 0 ? (
+            <EventList events={events} />
           ) : (
-            <Empty title={events.length === 0 ? "Nothing has happened yet" : "No event fits"} />
+            <Empty title={paging.query.search === "" && !isProblems ? "Nothing has happened yet" : "No event fits"} />
           )}
+          <Pager label="Events" paging={paging} />
           {omittedCount > 0 && <small>For {counted(omittedCount, "older event")}, see: cfs admin events --help</small>}
         </>
       )}

@@ -1,6 +1,6 @@
 /** One directory or file, now or in a snapshot. No call gives the content of a file. */
 import type { BrowseDirectoryReply, BrowsedEntry, IndexUsageReply } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core/format";
+import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -11,14 +11,14 @@ import { useMay } from "../me.ts";
 import { Badge } from "../parts/badge.tsx";
 import { FileLink, pathIn, placeLink, sizeText, useListing, usePlace } from "../parts/file-place.tsx";
 import { indexPoll } from "../parts/indexed.tsx";
-import { NameSearch } from "../parts/name-search.tsx";
+import type { Paging } from "../parts/paging.ts";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown, userName } from "../text.ts";
 
-const byName = new Intl.Collator("en", { numeric: true });
-const isDirectory = ({ facts }: BrowsedEntry): number => Number(facts.kind === "directory");
+const isDirectory = ({ facts }: BrowsedEntry): boolean => facts.kind === "directory";
 
 export function FilePathPanel(): JSX.Element {
   const { snapshot } = usePlace();
@@ -89,6 +89,7 @@ function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<strin
   return [
     {
       title: "Name",
+      order: "name",
       kind: "name",
       cell: (row) => (
         <>
@@ -96,22 +97,21 @@ function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<strin
           {row.isGone && <Badge tone="warning">gone now</Badge>}
         </>
       ),
-      by: ({ name }) => name,
     },
     {
       title: "Size",
+      order: "-size",
       kind: "number",
       cell: (row) => (sizes.has(pathOf(row)) ? `about ${formatBytes(bytesOf(row))}` : sizeText(row.facts)),
-      by: bytesOf,
     },
-    { title: "Owner", isMinor: true, cell: ({ facts }) => userName(facts.uid), by: ({ facts }) => facts.uid },
-    { title: "Modified", isMinor: true, cell: ({ facts }) => moment(facts.modifiedMs), by: ({ facts }) => facts.modifiedMs },
+    { title: "Owner", order: "owner", isMinor: true, cell: ({ facts }) => userName(facts.uid) },
+    { title: "Modified", order: "-modified", isMinor: true, cell: ({ facts }) => moment(facts.modifiedMs) },
     ...(snapshot === "" ? [] : [restore]),
   ];
 }
 
-function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Element {
-  const { snapshot, after } = usePlace();
+function Listing({ path, facts, entries, paging }: BrowseDirectoryReply & { readonly paging: Paging }): JSX.Element {
+  const { snapshot } = usePlace();
   const sizes = useTreeSizes(path, snapshot === "" && entries.some(isDirectory));
   if (facts === null)
     return (
@@ -119,37 +119,21 @@ function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Elem
         Under Versions you find what can come back.
       </Empty>
     );
-  const isWhole = after === 0 && next === 0;
-  const tableOf = (listed: readonly BrowsedEntry[]): JSX.Element => {
-    const rows = listed.toSorted(
-      (one, other) =>
-        Number(other.isGone) - Number(one.isGone) || isDirectory(other) - isDirectory(one) || byName.compare(one.name, other.name),
-    );
-    if (rows.length === 0) return <></>;
-    return <Table key={`${path} ${after}`} label="Entries" columns={columnsOf(path, snapshot, sizes)} rows={rows} hasFilter={isWhole} />;
-  };
-  const page = (
-    <>
-      {tableOf(entries)}
-      <div class="file-bar">
-        <small>This page has {formatCount(entries.length)} of them, and sorts only those. The filter searches all names.</small>
-        {after !== 0 && <a href={placeLink({ path, snapshot })}>First page</a>}
-        {next !== 0 && <a href={placeLink({ path, snapshot, after: next })}>Next page</a>}
-      </div>
-    </>
-  );
   return (
     <>
       <p class="figure">
         <strong>{sizeText(facts)}</strong> owner {userName(facts.uid)}, group {facts.gid}, mode {facts.mode.toString(8)}, modified{" "}
         {moment(facts.modifiedMs)}
       </p>
-      {isWhole ? (
-        tableOf(entries)
-      ) : (
-        <NameSearch key={`${path} ${snapshot}`} path={path} snapshot={snapshot}>
-          {(found) => (found === null ? page : tableOf(found))}
-        </NameSearch>
+      {facts.kind === "directory" && (
+        <Table
+          key={`${path} ${snapshot}`}
+          label="Entries"
+          columns={columnsOf(path, snapshot, sizes)}
+          rows={entries}
+          paging={paging}
+          empty={null}
+        />
       )}
       {sizes.size > 0 && <small>The sizes of directories are estimates from the index, which follows changes with a delay.</small>}
     </>
@@ -158,7 +142,7 @@ function Listing({ path, facts, entries, next }: BrowseDirectoryReply): JSX.Elem
 
 export function FilesPanel(): JSX.Element {
   const { snapshot } = usePlace();
-  const answer = useListing();
+  const { answer, paging } = useServedPage("browseDirectory", usePlace(), { everyMs: 10_000 });
   const { path = "", facts = null } = answer.data ?? {};
   const aside = (
     <div class="file-bar">
@@ -169,7 +153,7 @@ export function FilesPanel(): JSX.Element {
   );
   return (
     <LoadedPanel title={snapshot === "" ? "Present files" : `In the snapshot ${shown(snapshot)}`} aside={aside} answer={answer}>
-      {(reply) => <Listing {...reply} />}
+      {(reply) => <Listing {...reply} paging={paging} />}
     </LoadedPanel>
   );
 }

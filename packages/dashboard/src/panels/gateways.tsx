@@ -2,8 +2,8 @@
 import type { Gateway, Load } from "@cfs/api";
 import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -20,45 +20,43 @@ function servedBy({ kind, serves, servedCount }: Gateway): string {
 function loadColumn(title: string, name: keyof Load, format: (value: number) => string): Column<Gateway> {
   return {
     title,
+    order: `-${name}`,
     kind: "number",
     isMinor: true,
     cell: ({ load }) => (load === null ? "–" : format(load[name])),
-    by: ({ load }) => load?.[name] ?? -1,
   };
 }
 
 const columns: readonly Column<Gateway>[] = [
   {
     title: "Gateway",
+    order: "name",
     kind: "name",
     cell: ({ kind, host, address }) => (
       <>
         <strong>{kind.toUpperCase()}</strong> on {shown(host)} <small class="below">{shown(address)}</small>
       </>
     ),
-    by: ({ kind, host }) => `${kind} ${host}`,
   },
   { title: "Serves", kind: "name", cell: servedBy },
-  { title: "State", cell: ({ state }) => <Badge tone={state === "connected" ? "ok" : "warning"}>{state}</Badge>, by: ({ state }) => state },
-  { title: "Release", isMinor: true, cell: ({ version }) => shown(version) || "unknown", by: ({ version }) => version },
+  { title: "State", order: "state", cell: ({ state }) => <Badge tone={state === "connected" ? "ok" : "warning"}>{state}</Badge> },
+  { title: "Release", order: "release", isMinor: true, cell: ({ version }) => shown(version) || "unknown" },
   loadColumn("Ops/s", "operations", rate),
   loadColumn("Read/s", "readBytes", formatBytes),
   loadColumn("Written/s", "writtenBytes", formatBytes),
 ];
 
 export function GatewaysPanel(): JSX.Element {
+  const { answer, paging } = useServedPage("gatewayList", {}, { everyMs: 2_000 });
+  const empty = <Empty title="No gateway is connected" command="cfs gateway --help" />;
   return (
-    <LoadedPanel title="All gateways" answer={useCall("gatewayList", {}, { everyMs: 2_000 })}>
-      {({ gateways, omittedCount }) =>
-        gateways.length === 0 ? (
-          <Empty title="No gateway is connected" command="cfs gateway --help" />
-        ) : (
-          <>
-            <Table label="Gateways" columns={columns} rows={gateways} />
-            {omittedCount > 0 && <small>The page Mounts has {counted(omittedCount, "more gateway")}.</small>}
-          </>
-        )
-      }
+    <LoadedPanel title="All gateways" answer={answer}>
+      {({ gateways, omittedCount }) => (
+        <>
+          <Table label="Gateways" columns={columns} rows={gateways} paging={paging} empty={empty} />
+          {omittedCount > 0 && <small>The page Mounts has {counted(omittedCount, "more gateway")}.</small>}
+        </>
+      )}
     </LoadedPanel>
   );
 }

@@ -2,15 +2,13 @@
 import type { Host, HostLoad } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { ComponentChildren, JSX } from "preact";
-import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
-import { Loaded, Panel } from "../parts/panel.tsx";
+import { useServedPage } from "../parts/paging.ts";
+import { LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, percent, shown } from "../text.ts";
-
-const countMax = 2_000;
 
 function dutiesOf({ servers, mountCount, gatewayCount }: Host): string {
   const duties = [
@@ -37,7 +35,7 @@ function figureColumn(
 ): Column<Host> {
   return {
     title,
-    by: ({ figures }) => (figures === null ? -1 : valueOf(figures)),
+    order: `-${title.toLowerCase()}`,
     cell: ({ figures, isStale }) =>
       figures === null ? (
         <span class="soft">unknown</span>
@@ -59,20 +57,20 @@ function gauge(share: number, whole: string): JSX.Element {
 const columns: readonly Column<Host>[] = [
   {
     title: "Host",
+    order: "name",
     kind: "name",
     cell: (host) => (
       <>
         {shown(host.name)} <small class="below">{dutiesOf(host)}</small>
       </>
     ),
-    by: ({ name }) => name,
   },
-  { title: "State", cell: stateOf, by: ({ state }) => state },
+  { title: "State", order: "state", cell: stateOf },
   {
     title: "Release",
+    order: "release",
     isMinor: true,
     cell: ({ versions }) => shown(versions.join(", ")) || "unknown",
-    by: ({ versions }) => versions.join(),
   },
   figureColumn(
     "CPU",
@@ -95,8 +93,8 @@ const columns: readonly Column<Host>[] = [
   },
   {
     title: "Server budget",
+    order: "-budget",
     isMinor: true,
-    by: ({ serverMemory }) => serverMemory?.residentBytes ?? -1,
     cell: ({ serverMemory: use }) =>
       use && (
         <>
@@ -107,16 +105,10 @@ const columns: readonly Column<Host>[] = [
 ];
 
 export function HostsPanel(): JSX.Element {
+  const { answer, paging } = useServedPage("hostList", {}, { everyMs: 5_000 });
   return (
-    <Panel title="All hosts" aside={<small>Figures of the whole machine</small>}>
-      <Loaded answer={useCall("hostList", { countMax }, { everyMs: 5_000 })}>
-        {({ hosts, omittedCount }) => (
-          <>
-            <Table label="Hosts" columns={columns} rows={hosts} />
-            {omittedCount > 0 && <small>For {counted(omittedCount, "more host")}, run cfs admin host list.</small>}
-          </>
-        )}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="All hosts" aside={<small>Figures of the whole machine</small>} answer={answer}>
+      {({ hosts }) => <Table label="Hosts" columns={columns} rows={hosts} paging={paging} />}
+    </LoadedPanel>
   );
 }

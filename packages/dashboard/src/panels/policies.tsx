@@ -1,26 +1,31 @@
 /** The settings of all directories, as `cfs policy list` has them. */
-import type { PolicyDirectory, PolicySetting } from "@cfs/api";
+import type { PolicyDirectory } from "@cfs/api";
 import type { JSX } from "preact";
 import { DirectorySettingsAction } from "../actions/settings.tsx";
-import { useCall } from "../api.ts";
 import { useActionColumn } from "../parts/action.tsx";
 import { Command } from "../parts/command.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { useServedPage } from "../parts/paging.ts";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown } from "../text.ts";
 
-const limit = 500;
-
-const columns: readonly Column<PolicyDirectory & PolicySetting>[] = [
+const columns: readonly Column<PolicyDirectory>[] = [
   {
     title: "Directory",
+    order: "path",
     kind: "name",
     cell: ({ path, isDeleted }) => shown(isDeleted ? `${path} (deleted)` : path),
-    by: ({ path }) => path,
   },
-  { title: "Setting", cell: ({ name }) => name, by: ({ name }) => name },
-  { title: "Value", cell: ({ value }) => value },
+  {
+    title: "Settings",
+    cell: ({ settings }) =>
+      settings.map(({ name, value }) => (
+        <div key={name}>
+          <span class="soft">{name}</span> {value}
+        </div>
+      )),
+  },
 ];
 
 export function PoliciesPanel(): JSX.Element {
@@ -28,26 +33,19 @@ export function PoliciesPanel(): JSX.Element {
     ["policySet"],
     ({ path, isDeleted }) => !isDeleted && <DirectorySettingsAction path={path} />,
   );
+  const { answer, paging } = useServedPage("policyList", { limit: 500 }, { everyMs: 30_000 });
+  const empty = <Empty title="No directory has a setting" command="cfs policy set --help" />;
   return (
-    <Panel title="Settings of directories" aside={<DirectorySettingsAction />}>
-      <Loaded answer={useCall("policyList", { limit }, { everyMs: 30_000 })}>
-        {(pages) => {
-          const all = pages.flatMap(({ directories }) => directories);
-          return all.length === 0 ? (
-            <Empty title="No directory has a setting" command="cfs policy set --help" />
-          ) : (
-            <>
-              <Table
-                label="Settings"
-                columns={[...columns, ...actions]}
-                rows={all.flatMap((one) => one.settings.map((own) => ({ ...one, ...own })))}
-              />
-              {all.length === limit && <small>This page shows {limit} directories at most. The command lists all.</small>}
-              <Command text="cfs policy list" />
-            </>
-          );
-        }}
-      </Loaded>
-    </Panel>
+    <LoadedPanel title="Settings of directories" aside={<DirectorySettingsAction />} answer={answer}>
+      {(pages) => {
+        const rows = pages.flatMap(({ directories }) => directories);
+        return (
+          <>
+            <Table label="Settings" columns={[...columns, ...actions]} rows={rows} paging={paging} empty={empty} />
+            {rows.length > 0 && <Command text="cfs policy list" />}
+          </>
+        );
+      }}
+    </LoadedPanel>
   );
 }

@@ -1,8 +1,8 @@
-/** The quotas that are nearest to a limit. */
+/** The quotas. Those nearest to a limit come first. */
 import type { Quota, QuotaLimit } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { useCall } from "../api.ts";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -18,22 +18,18 @@ function stateOf({ state, isCounted }: Quota): string {
 }
 
 const columns: readonly Column<Quota>[] = [
-  { title: "Quota of", kind: "name", cell: ({ kind, id, path }) => (kind === "directory" ? shown(path) : `${kind} ${id}`) },
-  { title: "Bytes", cell: ({ used, bytes }) => ofLimit(used?.bytes, bytes, formatBytes) },
-  { title: "Inodes", cell: ({ used, inodes }) => ofLimit(used?.inodes, inodes, formatCount) },
+  { title: "Quota of", order: "name", kind: "name", cell: ({ kind, id, path }) => (kind === "directory" ? shown(path) : `${kind} ${id}`) },
+  { title: "Bytes", order: "-bytes", cell: ({ used, bytes }) => ofLimit(used?.bytes, bytes, formatBytes) },
+  { title: "Inodes", order: "-inodes", cell: ({ used, inodes }) => ofLimit(used?.inodes, inodes, formatCount) },
   { title: "State", cell: stateOf },
 ];
 
 export function QuotasPanel(): JSX.Element {
+  const { answer, paging } = useServedPage("quotaList", { onlyFullest: true }, { everyMs: 10_000, limit: 10 });
+  const empty = <Empty title="No directory, user or group has a quota" command="cfs admin quota set --help" />;
   return (
-    <LoadedPanel title="Fullest quotas" answer={useCall("quotaList", { target: null, after: "", onlyFullest: true }, { everyMs: 10_000 })}>
-      {({ quotas }) =>
-        quotas.length === 0 ? (
-          <Empty title="No directory, user or group has a quota" command="cfs admin quota set --help" />
-        ) : (
-          <Table label="Quotas" columns={columns} rows={quotas} rowsAtFirst={10} />
-        )
-      }
+    <LoadedPanel title="Fullest quotas" answer={answer}>
+      {({ quotas }) => <Table label="Quotas" columns={columns} rows={quotas} paging={paging} empty={empty} />}
     </LoadedPanel>
   );
 }

@@ -1,7 +1,9 @@
-/** The automatic scrub: how old the oldest check of the data is, and whether that is too old. */
+/** How old the oldest check of the data is, and the scrub that somebody has started. */
 import type { StatusReply } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { detailsOf, useStatus } from "../api.ts";
+import { ScrubAction } from "../actions/scrub.tsx";
+import { detailsOf, useCall, useStatus } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
 import { LoadedPanel } from "../parts/panel.tsx";
 import { duration } from "../text.ts";
@@ -20,7 +22,7 @@ function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
       {periodMs > 0 && <Meter part={Math.min(ageMs, periodMs)} whole={periodMs} tone={isOverdue ? "warning" : "ok"} />}
       <small>
         {plan}
-        {isRunning && " A scrub runs now."}
+        {isRunning && " The automatic scrub runs now."}
         {!isScrubbed && " Some data waits for its first check."}
         {isOverdue && " The scrub is behind. Next: cfs admin scrub"}
       </small>
@@ -29,9 +31,25 @@ function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
 }
 
 export function ScrubPanel(): JSX.Element {
+  const { isRunning = false, checkedBytes = 0, totalBytes = 0 } = useCall("scrubShow", {}).data ?? {};
   return (
-    <LoadedPanel title="Scrub" answer={useStatus()}>
-      {(status) => <Scrub status={status} />}
+    <LoadedPanel title="Scrub" aside={<ScrubAction isRunning={isRunning} />} answer={useStatus()}>
+      {(status) => (
+        <>
+          {isRunning && (
+            <div class="move">
+              <div class="head">
+                <strong>An administrator has started a scrub</strong>
+                <span>
+                  {formatBytes(checkedBytes)} of {formatBytes(totalBytes)}
+                </span>
+              </div>
+              <Meter part={checkedBytes} whole={totalBytes} />
+            </div>
+          )}
+          <Scrub status={status} />
+        </>
+      )}
     </LoadedPanel>
   );
 }

@@ -4,13 +4,13 @@ import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { RestoreAction } from "../actions/restore.tsx";
 import { SnapshotCreateAction, SnapshotDeleteAction } from "../actions/snapshots.tsx";
-import { useCall } from "../api.ts";
 import { useMay } from "../me.ts";
 import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
 import { Command } from "../parts/command.tsx";
 import { placeLink } from "../parts/file-place.tsx";
 import { Meter } from "../parts/meter.tsx";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
@@ -24,22 +24,22 @@ function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
   return [
     {
       title: "Name",
+      order: "name",
       kind: "name",
       cell: ({ name, isScheduled }) => (
         <>
           <SnapshotName name={name} /> {isScheduled && <Badge tone="plain">scheduled</Badge>}
         </>
       ),
-      by: ({ name }) => name,
     },
-    { title: "Directory", kind: "name", cell: ({ path }) => shown(path), by: ({ path }) => path },
-    { title: "Made", isMinor: true, cell: ({ timeMs }) => moment(timeMs), by: ({ timeMs }) => timeMs },
+    { title: "Directory", order: "path", kind: "name", cell: ({ path }) => shown(path) },
+    { title: "Made", order: "-time", isMinor: true, cell: ({ timeMs }) => moment(timeMs) },
     {
       title: "Deleting frees",
+      order: "-size",
       isMinor: true,
       kind: "number",
       cell: ({ ownBytes }) => formatBytes(ownBytes),
-      by: ({ ownBytes }) => ownBytes,
     },
     { title: "Share", kind: "bar", isMinor: true, cell: ({ ownBytes }) => <Meter part={ownBytes} whole={heldBytes} /> },
   ];
@@ -53,7 +53,9 @@ export function SnapshotsPanel(): JSX.Element {
     </>
   ));
   // Each call can start a count of the bytes, which reads much of the state.
-  const answer = useCall("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
+  const { answer, paging } = useServedPage("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
+  const count = paging.page?.matchCount ?? 0;
+  const isWhole = paging.query.search === "" && !paging.isTurning;
   return (
     <Panel
       title="All snapshots"
@@ -66,7 +68,7 @@ export function SnapshotsPanel(): JSX.Element {
     >
       <Loaded answer={answer}>
         {({ snapshots, heldBytes }) =>
-          snapshots.length === 0 ? (
+          isWhole && count === 0 ? (
             <Empty title="There are no snapshots">
               A snapshot keeps a directory as it is now, and costs space only when files change.
               <Command text="cfs admin snapshot create --help" />
@@ -74,12 +76,14 @@ export function SnapshotsPanel(): JSX.Element {
           ) : (
             <>
               <p class="figure">
-                <strong>{formatBytes(heldBytes)}</strong> only in {counted(snapshots.length, "snapshot")}, before compression and parity
+                <strong>{formatBytes(heldBytes)}</strong> only in {isWhole ? counted(count, "snapshot") : "snapshots"}, before compression
+                and parity
               </p>
               <Table
                 label="Snapshots"
                 columns={[...columnsOf(heldBytes), ...actions]}
-                rows={snapshots.toReversed()}
+                rows={snapshots}
+                paging={paging}
                 keyOf={({ name }) => name}
               />
             </>

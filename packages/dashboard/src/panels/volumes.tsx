@@ -1,17 +1,15 @@
-/** The block volumes. The server searches and pages them, because a row costs several reads. */
+/** The block volumes. */
 import type { Volume } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { useCall } from "../api.ts";
+import { VolumeActions, VolumeCreateAction } from "../actions/volumes.tsx";
+import { useActionColumn } from "../parts/action.tsx";
 import { Badge } from "../parts/badge.tsx";
-import { firstOfPage, Pager, Search } from "../parts/pager.tsx";
-import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { useServedPage } from "../parts/paging.ts";
+import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
-import { shown } from "../text.ts";
-
-const pageRows = 25;
+import { shown, withTenant } from "../text.ts";
 
 function stateOf({ state, openOn }: Volume): JSX.Element {
   if (state !== "ready") return <Badge tone="warning">{state}</Badge>;
@@ -19,35 +17,27 @@ function stateOf({ state, openOn }: Volume): JSX.Element {
 }
 
 function figureColumn(title: string, text: (volume: Volume) => string): Column<Volume> {
-  return { title, kind: "number", cell: (volume) => (volume.state === "unknown" ? "–" : text(volume)) };
+  return { title, order: `-${title.toLowerCase()}`, kind: "number", cell: (volume) => (volume.state === "unknown" ? "–" : text(volume)) };
 }
 
 const columns: readonly Column<Volume>[] = [
-  { title: "Volume", kind: "name", cell: ({ name, tenant }) => shown(tenant === "" ? name : `${name} (tenant ${tenant})`) },
-  { title: "State", cell: stateOf },
+  { title: "Volume", order: "name", kind: "name", cell: withTenant },
+  { title: "State", order: "state", isMinor: true, cell: stateOf },
   figureColumn("Size", ({ sizeBytes }) => formatBytes(sizeBytes)),
-  figureColumn("Used", ({ usedBytes }) => formatBytes(usedBytes)),
+  { ...figureColumn("Used", ({ usedBytes }) => formatBytes(usedBytes)), isMinor: true },
   { ...figureColumn("Snapshots", ({ snapshotCount }) => formatCount(snapshotCount)), isMinor: true },
   { title: "Open on", kind: "name", isMinor: true, cell: ({ openOn }) => shown(openOn.join(", ")) || "–" },
 ];
 
 export function VolumesPanel(): JSX.Element {
-  const [view, setView] = useState({ search: "", skipCount: 0 });
-  const answer = useCall("volumeList", { ...view, countMax: pageRows }, { everyMs: 5_000 });
-  const count = answer.data?.totalCount ?? 0;
-  const first = firstOfPage(view.skipCount, pageRows, count);
-  const turn = (skipCount: number): void => setView((old) => ({ ...old, skipCount }));
-  useEffect(() => turn(first), [first]);
+  const actions = useActionColumn<Volume>(["volumeChange", "volumeDelete"], (volume) => <VolumeActions volume={volume} />);
+  const { answer, paging } = useServedPage("volumeList", {}, { everyMs: 5_000 });
+  const empty = <Empty title="There is no volume" command="cfs volume create --help" />;
   return (
-    <Panel title="Volumes" aside={<Search label="Find a volume" onSearch={(search) => setView({ search, skipCount: 0 })} />}>
-      <Loaded answer={answer}>
-        {({ volumes }) => {
-          if (count > 0) return <Table label="List of volumes" columns={columns} rows={volumes} rowsAtFirst={pageRows} />;
-          if (view.search !== "") return <Empty title="No volume fits this search" />;
-          return <Empty title="There is no volume" command="cfs volume create --help" />;
-        }}
-      </Loaded>
-      <Pager label="Volumes" first={first} pageRows={pageRows} count={count} onTurn={turn} />
-    </Panel>
+    <LoadedPanel title="Volumes" aside={<VolumeCreateAction />} answer={answer}>
+      {({ volumes }) => (
+        <Table label="List of volumes" columns={[...columns, ...actions]} rows={volumes} keyOf={withTenant} paging={paging} empty={empty} />
+      )}
+    </LoadedPanel>
   );
 }

@@ -16,20 +16,20 @@ export interface Place {
   readonly path: string;
   /** Empty: the present. */
   readonly snapshot: string;
-  readonly after: number;
 }
 
 export function usePlace(): Place {
   const { query } = useLocation();
-  return { path: query["path"] ?? "", snapshot: query["snapshot"] ?? "", after: Number(query["after"]) || 0 };
+  return { path: query["path"] ?? "", snapshot: query["snapshot"] ?? "" };
 }
 
+/** What the place is, for the panels that do not show its entries. */
 export function useListing(): Answer<ReplyOf<"browseDirectory">> {
-  return useCall("browseDirectory", { ...usePlace(), limit: 500 }, { everyMs: 10_000 });
+  return useCall("browseDirectory", { ...usePlace(), limit: 1 }, { everyMs: 10_000 });
 }
 
 export function placeLink(place: Partial<Place>): string {
-  const given = Object.entries(place).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  const given = Object.entries(place).flatMap(([name, value]) => (value ? [[name, value]] : []));
   return `${base}files?${new URLSearchParams(given).toString()}`;
 }
 
