@@ -62,7 +62,11 @@ async function withServer(home: string, work: (address: Address) => Promise<void
   const plain = { http: null, degraded: false, shardCount: 1, isScattered: false, labels: [], join: null, authoritySecret: null };
   const own = { data: [join(home, "drive")], listen: { host: "127.0.0.1", port: 0 }, isInit: false, home, advertise: [] };
   const server = await startServer({ ...plain, ...own, logLevel: "error" }, { writeLog: () => undefined });
-  await work(server.address).finally(() => server.close());
+  try {
+    await work(server.address);
+  } finally {
+    await server.close();
+  }
 }
 
 using stack = new DisposableStack();

@@ -49,7 +49,8 @@ async function manageBuckets({ page, cfs, paste, cluster, first }: Desk, mount: 
   const words = ["gateway", "s3", "--listen", address, "--server", first.address, "--json"];
   await using stack = new AsyncDisposableStack();
   const gateway = spawn(process.execPath, programArguments(words), { env: cluster.environment });
-  stack.adopt(once(gateway, "exit"), async (ended) => void (gateway.kill() && (await ended)));
+  const ended = once(gateway, "exit");
+  stack.defer(async () => void (gateway.kill() && (await ended)));
   await once(gateway.stdout, "data");
   const read = async (): Promise<number> => (await fetch(`http://${address}/photos/cat`, { method: "HEAD" })).status;
   await (await Dialog.open(page, "Create a bucket", { Name: "photos", "User id": "1000" })).finish("is ready");

@@ -81,7 +81,11 @@ test("any cursor and order gives a page or INVALID", () => {
       return reason instanceof CfsError ? reason.code : reason;
     }
   };
-  fc.assert(fc.property(cursors, (after) => void expect([3, "INVALID"]).toContain(outcome(after, ""))));
+  fc.assert(
+    fc.property(cursors, (after) => {
+      expect([3, "INVALID"]).toContain(outcome(after, ""));
+    }),
+  );
   expect([outcome("", "constructor"), outcome("", "-"), outcome('["size",1]', "-size"), outcome('["",{"toString":1}]', "")]).toEqual(
     Array(4).fill("INVALID"),
   );

@@ -47,7 +47,8 @@ export function policyCalls(policies: Policies, lists: LongLists): Pick<ServingC
     async *policyList({ limit, page: query }, context) {
       if (query) {
         const { rows, page } = await lists.page(listFor(policies, context), query);
-        return yield { directories: rows.map(([, directory]) => directory), page };
+        yield { directories: rows.map(([, directory]) => directory), page };
+        return;
       }
       for (const directories of pagesOf(await policies.as(context).list(limit))) yield { directories };
     },

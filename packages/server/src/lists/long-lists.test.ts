@@ -39,7 +39,7 @@ async function turns(count: number): Promise<void> {
 
 test("a long list reports its progress, and one scan serves only the pages nearby", async () => {
   const { state, list, lists, whole } = bedOf(12_800, 50);
-  expect(await lists.page(list, firstPage)).toMatchObject({ rows: [], page: { readCount: expect.any(Number) } });
+  expect(await lists.page(list, firstPage)).toMatchObject({ rows: [], page: { readCount: expect.any(Number) as number } });
   let found = await whole();
   for (let count = 0; count < 20; count++) found = await whole(found.page.next);
   expect([found.rows[0], found.page.matchCount, found.page.ageMs, state.scanCount]).toEqual([500, 12_800, 2_500, 1]);

@@ -53,7 +53,11 @@ async function carryOut({ vfs, remote }: ConnectedVfs, order: Order): Promise<vo
   const library = await import("@cfs/volumes");
   const own = { ...parts, vfs: confinedTo(vfs, top), checkLeases: () => remote.checkLeases() };
   const backend = await library.ClusterBackend.open(own, tenant === "" ? "the cluster" : `the tenant ${tenant}`);
-  await changeVolume(new library.Volumes({ ...parts, backend }), order.volume).finally(() => backend.close());
+  try {
+    await changeVolume(new library.Volumes({ ...parts, backend }), order.volume);
+  } finally {
+    await backend.close();
+  }
 }
 
 const changer: ChangerCalls = {
