@@ -96,7 +96,20 @@ async function tenants({ page, cfs, paste }: Desk): Promise<void> {
   await dialog.refuses("from 10 to");
   await dialog.fill({ "Operations limit": "20k" });
   const line = await dialog.command();
-  await dialog.finish("are saved");
+  await dialog.fill({ "Operations limit": "30" });
+  await inspect(page, "limits");
+  // Enter can follow the last key before the browser has painted.
+  await dialog.box.getByLabel("Operations limit").evaluate(async (field: HTMLInputElement) => {
+    const rendered = new Promise((resolve) =>
+      new MutationObserver(resolve).observe(field.form as Node, { subtree: true, characterData: true }),
+    );
+    field.value = "20k";
+    field.dispatchEvent(new Event("input"));
+    await rendered;
+    field.form?.requestSubmit();
+  });
+  await dialog.says("are saved");
+  await dialog.close();
   const tenant = { path, limits: { bytesPerSec: 123_456_789, opsPerSec: 20_000, weight: 0 } };
   expect(await cfs("admin tenant list")).toMatchObject({ tenants: [tenant] });
   expect(JSON.parse(await paste(`${line} --json`))).toMatchObject({ tenant });

@@ -42,8 +42,9 @@ export function ActionForm({ effect, command, destroys, isReady = true, submit, 
   const id = useId();
   const [typed, setTyped] = useState("");
   const refresh = (): void => void client.invalidateQueries().catch(reportError);
-  // A result can hold a secret, so no cache keeps it.
-  const change = useMutation<ComponentChildren, CallError>({ mutationFn: run, onSettled: refresh, gcTime: 0 });
+  // A result can hold a secret, so no cache keeps it. The hook takes new options only after a
+  // paint, so `run` comes with the submit: a quick Enter would send the fields as they were before.
+  const change = useMutation<ComponentChildren, CallError, typeof run>({ mutationFn: (now) => now(), onSettled: refresh, gcTime: 0 });
   if (change.isSuccess)
     return (
       <div class="form">
@@ -60,7 +61,7 @@ export function ActionForm({ effect, command, destroys, isReady = true, submit, 
   const mayRun = isReady && !change.isPending && (destroys === undefined || typed.trim() === shown(destroys).trim());
   const onSubmit = (event: Event): void => {
     event.preventDefault();
-    if (mayRun) change.mutate();
+    if (mayRun) change.mutate(run);
   };
   return (
     <form class="form" onSubmit={onSubmit} aria-busy={change.isPending}>
