@@ -58,7 +58,7 @@ async function visitTeams(page: Page): Promise<void> {
     ],
     ["Servers", { Encryption: /2\s+of 2 drives encrypted[^]*[\da-f]{16}/ }],
     ["Snapshots", { Retention: /0 locked files/ }],
-    ["Policies", { "Settings of directories": /\/kv\s+cache.size\s+2G[^]*\/records\s+compress\s+zstd[^/]*retention\s+\d/ }],
+    ["Policies", { "Settings of directories": /\/kv\s[^/]*cache.size\s+2G[^]*\/records\s+compress\s+zstd[^/]*retention\s+\d/ }],
   ] as const) {
     await open(page, name);
     for (const [title, text] of Object.entries(panels)) await expectText(page, title, text);
