@@ -712,6 +712,9 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
+      '@cfs/s3':
+        specifier: workspace:*
+        version: link:../s3
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
@@ -730,6 +733,9 @@ importers:
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
 
   packages/session:
     dependencies:

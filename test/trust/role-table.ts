@@ -10,7 +10,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   viewer: words(`
     status health events figures busyTimes space top driveList encryptionStatus maintenanceList workerList timeShow upgradeShow
     hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
-    policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
+    policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList scrubShow
   `),
   operator: words(`
     driveAdd driveRemove driveSet driveReplace scrub fsck fsckStop
@@ -20,10 +20,12 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+    scrubStop volumeChange bucketList bucketCreate
   `),
   admin: words(`
     shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
+    volumeDelete volumeRollback bucketSet bucketDelete
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate
@@ -41,4 +43,5 @@ export const callsOfTenantAdmins: readonly string[] = words(`
   tenantList rateList quotaList keyCreate keyList keyRevoke policySet policyPlan policyShow policyList trashSet trashShow
   snapshotCreate snapshotList snapshotDelete snapshotDiff scheduleSet scheduleList scheduleRemove
   browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+  volumeList volumeChange volumeDelete volumeRollback bucketList bucketCreate bucketSet bucketDelete
 `);

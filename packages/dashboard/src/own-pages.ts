@@ -5,6 +5,7 @@ import type { CallName } from "./me.ts";
 import { pages } from "./pages.ts";
 import type { Page } from "./pages.ts";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
+import { BucketsPanel } from "./panels/buckets.tsx";
 import { FileSettingsPanel } from "./panels/file-settings.tsx";
 import { FileVersionsPanel } from "./panels/file-versions.tsx";
 import { FilePathPanel, FilesPanel } from "./panels/files.tsx";
@@ -19,11 +20,13 @@ import { SnapshotsPanel } from "./panels/snapshots.tsx";
 import { SqlPanel } from "./panels/sql.tsx";
 import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
+import { VolumesPanel } from "./panels/volumes.tsx";
 
 /** A panel that is not listed is for all who see the status of the cluster. */
 const callByPanel = new Map<FunctionComponent, CallName>([
   [AccessKeysPanel, "keyList"],
   [AllDeletedPanel, "browseTrash"],
+  [BucketsPanel, "bucketList"],
   [DeletedHerePanel, "browseTrash"],
   [FilePathPanel, "browseDirectory"],
   [FileSettingsPanel, "browseDirectory"],
@@ -39,6 +42,7 @@ const callByPanel = new Map<FunctionComponent, CallName>([
   [SqlPanel, "indexQuery"],
   [TrashPanel, "trashShow"],
   [TreeMapPanel, "indexUsage"],
+  [VolumesPanel, "volumeList"],
 ]);
 
 const tenantOverview: readonly FunctionComponent[] = [OwnTenantPanel, QuotasPanel, AccessKeysPanel];

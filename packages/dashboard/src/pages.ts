@@ -2,6 +2,7 @@
 import type { FunctionComponent } from "preact";
 import { NewMachinesPanel } from "./actions/machines.tsx";
 import { AccessKeysPanel } from "./panels/access-keys.tsx";
+import { BucketsPanel } from "./panels/buckets.tsx";
 import { ClassesPanel } from "./panels/classes.tsx";
 import { ClientCachesPanel } from "./panels/client-caches.tsx";
 import { DiscardsPanel } from "./panels/discards.tsx";
@@ -93,7 +94,7 @@ export const pages: readonly Page[] = [
     icon: "mounts",
     panels: [NewMachinesPanel, LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel],
   },
-  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel] },
+  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel, BucketsPanel] },
   {
     path: "snapshots",
     title: "Snapshots",

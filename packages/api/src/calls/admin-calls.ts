@@ -9,6 +9,7 @@ import { feedCalls } from "./feed-calls.ts";
 import { fileCalls } from "./file-calls.ts";
 import { fleetCalls } from "./fleet-calls.ts";
 import { siteCalls } from "./site-calls.ts";
+import { storeCalls } from "./store-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
 import { viewedEvent, viewedStatus, viewedVerdict } from "./viewed-health.ts";
@@ -76,6 +77,7 @@ export const adminCalls: AdminCalls = {
   ...fileCalls,
   ...fleetCalls,
   ...siteCalls,
+  ...storeCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
   health: {
@@ -142,10 +144,13 @@ export const adminCalls: AdminCalls = {
   },
   scrub: {
     role: "operator",
+    isInDashboard: true,
     isJob: true,
     audit: "scrub",
     event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)),
   },
+  scrubShow: { role: "viewer", viewed: hasNoNames, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
+  scrubStop: { role: "operator", isInDashboard: true, isRepeatable: true, audit: "stop scrub", event: () => "asked to stop the scrub" },
   fsck: {
     role: "operator",
     needsAdmin: ({ repair }) => repair && "repair the file system",

@@ -10,6 +10,7 @@ import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminLsCommand, adminVersionsCommand } from "./admin-browse.ts";
 import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
+import { adminBucketCommand } from "./admin-bucket.ts";
 import { adminGatewayCommand, adminHostCommand, adminVolumeCommand } from "./admin-fleet.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDiscardCommand } from "./admin-discard.ts";
@@ -142,6 +143,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminHostCommand(ui))
     .addCommand(adminGatewayCommand(ui))
     .addCommand(adminVolumeCommand(ui))
+    .addCommand(adminBucketCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminIssuerCommand(ui))

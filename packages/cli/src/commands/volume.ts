@@ -1,20 +1,16 @@
 /** `cfs volume`: disks for kernels and virtual machines. */
 import { hostname } from "node:os";
 import { formatBytes, shownText } from "@cfs/core";
+import { parseVolumeSize } from "@cfs/core/typed-changes";
 import type { VolumeInfo } from "@cfs/volumes/gateway";
 import type { Command } from "commander";
 import { confirm } from "../input/confirm.ts";
-import { flag, parseSize, UsageError } from "../input/parse.ts";
+import { flag, UsageError } from "../input/parse.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 import { certificatesCommand, exportCommand, importCommand } from "./volume-files.ts";
-
-/** Decimal sizes such as 20GB are rarely whole blocks, so they are rounded up. */
-function parseVolumeSize(text: string): number {
-  return /[kmgt]b\s*$/i.test(text) ? Math.ceil(parseSize(text) / 4096) * 4096 : parseSize(text);
-}
 
 function clientsOf({ attachments }: VolumeInfo): string {
   return attachments.map(({ client, isReadOnly }) => (isReadOnly ? `${client} (read-only)` : client)).join(", ");

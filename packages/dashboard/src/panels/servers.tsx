@@ -9,7 +9,8 @@ import { unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
-import { firstOfPage, Pager, Search } from "../parts/pager.tsx";
+import { Pager, Search } from "../parts/pager.tsx";
+import { useLocalPage } from "../parts/paging.ts";
 import { Empty, Loaded, Panel } from "../parts/panel.tsx";
 import { percent, sentence, shown } from "../text.ts";
 import { placesOf } from "./places.ts";
@@ -33,7 +34,6 @@ const roles: Readonly<Record<NodeRole, string>> = {
 /** Above this, servers fold their drives away unless one is in trouble, and there is a search. */
 const fewServers = 12;
 const pageServers = 24;
-const collator = new Intl.Collator("en", { numeric: true });
 
 function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
   const { path, usedBytes, capacityBytes, fragmentBytes, reason } = drive;
@@ -106,30 +106,30 @@ function upText(nodes: readonly Node[]): string {
 
 export function ServersPanel(): JSX.Element {
   const [answer, status] = [unlessSilent(useNodes()), useStatus()];
-  const [{ search, wanted }, setView] = useState({ search: "", wanted: 0 });
-  if (answer.data === undefined) return <Panel title="All servers">{<Loaded answer={answer}>{() => null}</Loaded>}</Panel>;
-  const { nodes } = answer.data;
+  const nodes = answer.data?.nodes ?? [];
   const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
   const drivesOf = ({ number }: Node): readonly Drive[] => drivesByNode.get(number) ?? [];
   const { places, restTitle } = placesOf(nodes);
   const rackOf = ({ number }: Node): string => places.get(number) ?? "";
   const isMany = nodes.length > fewServers;
-  const found = nodes
-    .filter((node) =>
-      `server ${node.number} ${node.address} ${node.version} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()),
-    )
-    .toSorted((one, other) => collator.compare(rackOf(one), rackOf(other)))
-    .toSorted((one, other) => Number(rackOf(one) === "") - Number(rackOf(other) === ""))
-    // Among many, those in trouble come first, with their racks.
-    .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));
-  const first = firstOfPage(wanted, pageServers, found.length);
-  const racks = [...Map.groupBy(found.slice(first, first + pageServers), rackOf)];
+  const { rows, paging } = useLocalPage(
+    nodes,
+    {
+      textOf: (node) => `server ${node.number} ${node.address} ${node.version} ${node.labels.join(" ")}`,
+      // Among many, those in trouble come first, with their racks.
+      keyOf: (node) => [Number(isMany && isWell(node, drivesOf(node))), Number(rackOf(node) === ""), rackOf(node), node.number],
+      orders: {},
+    },
+    pageServers,
+  );
+  if (answer.data === undefined) return <Panel title="All servers">{<Loaded answer={answer}>{() => null}</Loaded>}</Panel>;
+  const racks = [...Map.groupBy(rows, rackOf)];
   const wholeRacks = Map.groupBy(nodes, rackOf);
   const opensDrives = (node: Node): boolean => !isMany || (node.state === "NODE_UP" && !isWell(node, drivesOf(node)));
   return (
     <>
-      {isMany && <Search label="Find a server" onSearch={(text) => setView({ search: text, wanted: 0 })} />}
-      <Pager label="Servers" first={first} pageRows={pageServers} count={found.length} onTurn={(to) => setView({ search, wanted: to })} />
+      {isMany && <Search label="Find a server" paging={paging} />}
+      <Pager label="Servers" paging={paging} />
       {racks.length === 0 && <Empty title="No server fits this search" />}
       {racks.map(([rack, members]) => (
         <Panel

@@ -21,6 +21,7 @@ import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import type { Policies } from "../policies/policies.ts";
 import type { FleetCalls } from "../fleet/fleet-calls.ts";
+import type { LongLists } from "../lists/long-lists.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed, mustBeAway } from "./client-named.ts";
 import { discardCalls } from "./discard-calls.ts";
@@ -42,6 +43,7 @@ import { restoreSettings } from "./restored-settings.ts";
 import type { RestoredSettingsPorts } from "./restored-settings.ts";
 import { retentionCalls } from "./retention-calls.ts";
 import type { RetentionPorts } from "./retention-calls.ts";
+import { scrubRuns } from "./scrub-runs.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import type { SnapshotPorts } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
@@ -61,6 +63,7 @@ export interface AdminParts
     Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "budget" | "scrubLedger" | "comparer" | "checker" | "paths">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
+  readonly lists: LongLists;
   readonly waits: Waits;
   readonly spreading: SpreadingKeeper;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls; trend(): SpaceTrend };
@@ -75,18 +78,17 @@ export interface AdminParts
 
 export function adminHandlers(
   parts: AdminParts,
-): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore" | "time" | "upgrade"}${string}`> {
+): Omit<ServingCalls, `${"site" | "maintenance" | "preview" | "browse" | "restore" | "time" | "upgrade" | "volume" | "bucket"}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);
 }
 
-function checkCalls(parts: AdminParts): Pick<ServingCalls, "scrub" | "fsck" | "fsckStop"> {
-  const scrubs = new Exclusive("a scrub");
+function checkCalls(parts: AdminParts): Pick<ServingCalls, "scrub" | "scrubShow" | "scrubStop" | "fsck" | "fsckStop"> {
   const checks = new Exclusive("a check of the file system");
   return {
-    scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
+    ...scrubRuns((request, { signal }): AsyncIterable<ScrubProgress> => {
       const drive = request.driveId === "" ? null : memberNamed(parts.drives.members, request.driveId).index;
-      return scrubs.run(() => scrub(parts, request, drive, signal));
-    },
+      return scrub(parts, request, drive, signal);
+    }),
     fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
     fsckStop: async () => ({ isStopped: await new Screening(parts).end() }),
   };
@@ -100,7 +102,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),
     ...trashCalls(engine, policies),
-    ...quotaCalls(engine, policies),
+    ...quotaCalls(engine, policies, parts.lists),
     ...reduceCalls(engine, policies, parts.clock),
     ...tenantCalls(parts),
     ...keyCalls(parts),
@@ -110,7 +112,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, policies, parts.tier),
     snapshotRestoreSettings: ({ name }) => policies.inTurn(() => restoreSettings(parts, name)),
-    ...policyCalls(policies),
+    ...policyCalls(policies, parts.lists),
     ...rateCalls(parts),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
