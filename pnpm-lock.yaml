@@ -785,6 +785,9 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
+      '@cfs/s3':
+        specifier: workspace:*
+        version: link:../s3
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
@@ -803,6 +806,9 @@ importers:
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
 
   packages/session:
     dependencies:

@@ -10,7 +10,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   viewer: words(`
     status health events figures busyTimes space top driveList diskList encryptionStatus maintenanceList workerList timeShow upgradeShow
     hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
-    policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList
+    policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList scrubShow
   `),
   operator: words(`
     driveAdd driveRemove driveSet driveReplace diskLight scrub fsck fsckStop
@@ -20,11 +20,13 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill noticeList noticeTest
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+    scrubStop volumeChange bucketList bucketCreate
   `),
   admin: words(`
     shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     kmsAdd kmsCheck kmsSet kmsRemove diskAutoDrain
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
+    volumeDelete volumeRollback bucketSet bucketDelete
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish noticeAdd noticeRemove
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate
@@ -43,4 +45,5 @@ export const callsOfTenantAdmins: readonly string[] = words(`
   tenantList rateList quotaList keyCreate keyList keyRevoke policySet policyPlan policyShow policyList trashSet trashShow
   snapshotCreate snapshotList snapshotDelete snapshotDiff scheduleSet scheduleList scheduleRemove
   browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
+  volumeList volumeChange volumeDelete volumeRollback bucketList bucketCreate bucketSet bucketDelete
 `);

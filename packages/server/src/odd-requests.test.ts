@@ -58,6 +58,9 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     const key = fc.record({ url: text.map((end) => `http://${own}/${end}`), user: text, password: text });
     return fc.record({ name: fc.constantFrom("", "a"), kind: fc.constantFrom("", "ntfy", "mail"), key });
   }
+  // The verb "create" would start a process for each request.
+  if (method === adminService.volumeChange)
+    return fc.record({ verb: fc.constantFrom("resize", "snapshot", "clone"), tenant: text, name: text, source: text, sizeBytes: size });
   const defaults = Object.entries(method.request.decode(new Uint8Array()));
   const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));
   if (method !== adminService.tierSet) return fc.record(fields);

@@ -12,6 +12,7 @@ import { fleetCalls } from "./fleet-calls.ts";
 import { noticeCalls } from "./notice-calls.ts";
 import { kmsCalls } from "./kms-calls.ts";
 import { siteCalls } from "./site-calls.ts";
+import { storeCalls } from "./store-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
 import { viewedEvent, viewedStatus, viewedVerdict } from "./viewed-health.ts";
@@ -82,6 +83,7 @@ export const adminCalls: AdminCalls = {
   ...noticeCalls,
   ...diskCalls,
   ...siteCalls,
+  ...storeCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
   health: {
@@ -148,10 +150,13 @@ export const adminCalls: AdminCalls = {
   },
   scrub: {
     role: "operator",
+    isInDashboard: true,
     isJob: true,
     audit: "scrub",
     event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)),
   },
+  scrubShow: { role: "viewer", viewed: hasNoNames, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
+  scrubStop: { role: "operator", isInDashboard: true, isRepeatable: true, audit: "stop scrub", event: () => "asked to stop the scrub" },
   fsck: {
     role: "operator",
     needsAdmin: ({ repair }) => repair && "repair the file system",
