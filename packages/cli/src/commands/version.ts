@@ -48,6 +48,7 @@ async function ownFormats(): Promise<Record<string, number>> {
     nfsReservation: nfs.nfsReservationFormat,
     nfsMetadata: nfs.nfsMetadataFormat,
     s3Record: s3.s3RecordFormat,
+    encryptedS3Record: s3.encryptedS3RecordFormat,
   };
 }
 
