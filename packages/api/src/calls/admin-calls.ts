@@ -156,7 +156,7 @@ export const adminCalls: AdminCalls = {
     event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)),
   },
   scrubShow: { role: "viewer", viewed: hasNoNames, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
-  scrubStop: { role: "operator", isInDashboard: true, isRepeatable: true, audit: "stop scrub", event: () => "asked to stop the scrub" },
+  scrubStop: { role: "operator", isInDashboard: true, isRepeatable: true, audit: "stop scrub", event: () => "stopped the scrub" },
   fsck: {
     role: "operator",
     needsAdmin: ({ repair }) => repair && "repair the file system",

@@ -21,7 +21,7 @@ async function textOf(name: Name, fields: object = {}, replyFields: object = {})
   });
   if (calls[name] === (handler as unknown)) return undefined;
   const result = (calls[name] as (request: object, context: CallContext) => unknown)(
-    { ...method.request.decode(new Uint8Array()), ...fields },
+    { ...method.request.decode(name === "volumeChange" ? method.request.encode({ verb: "create" }) : new Uint8Array()), ...fields },
     context,
   );
   await (method.kind === "unary" ? result : Array.fromAsync(result as AsyncIterable<unknown>));
