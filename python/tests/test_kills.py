@@ -135,3 +135,14 @@ def test_sigterm_lets_the_program_save_its_work(fs, top):
     os.kill(pid := agent_of(fs), signal.SIGTERM)
     fs.pipe(f"{top}/checkpoint", b"saved")
     assert agent_of(fs) == pid
+
+
+def test_snapshot_calls_wait_for_the_server(server, fs, top):
+    fs.create_snapshot(top, "before")
+    server.kill()
+    with ThreadPoolExecutor() as pool:
+        calls = [pool.submit(fs.create_snapshot, top, "during"), pool.submit(fs.delete_snapshot, "before")]
+        server.start()
+        assert [call.result() for call in calls] == [f"{top}/.snapshots/during", None]
+    assert [snapshot["name"] for snapshot in fs.list_snapshots()] == ["during"]
+    fs.delete_snapshot("during")

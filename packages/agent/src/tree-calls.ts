@@ -1,11 +1,15 @@
 /** Clones, warm-up, the feed and snapshots. */
-import { CfsError } from "@cfs/core";
+import { isUtf8 } from "node:buffer";
+import { constants } from "node:os";
+import { CfsError, shownName } from "@cfs/core";
 import type { FileSystem, Problems, Snapshot } from "@cfs/library";
 import type { Handlers } from "./call.ts";
 import { makeOnce, withParents } from "./name-calls.ts";
 
 function mustBeWhole({ problemCount, problems: [first] }: Problems): void {
-  if (problemCount > 0) throw new CfsError("IO", `${problemCount} files were left out, such as ${first?.path}: ${first?.message}`);
+  if (first === undefined) return;
+  const errno = (constants.errno as Readonly<Record<string, number>>)[first.code] ?? constants.errno.EIO;
+  throw Object.assign(new Error(`${problemCount} files were left out, such as ${first.path}: ${first.message}`), { errno });
 }
 
 async function snapshotNamed(fs: FileSystem, name: string): Promise<Snapshot | undefined> {
@@ -37,8 +41,9 @@ export const treeCalls: Handlers<"clone" | "warmup" | "changes" | "createSnapsho
 
   /** The note says that the name was free. */
   async createSnapshot({ path, name, note }, { fs, channel }) {
+    if (!isUtf8(path)) throw new CfsError("INVALID", "the path is not UTF-8; name a directory above it");
     const found = await snapshotNamed(fs, name);
-    if (note === true && found?.path === (await fs.realpath(path))) return found;
+    if (note === true && found?.path === shownName(await fs.realpath(path, "latin1"))) return found;
     await channel.sendMore({ note: found === undefined });
     return fs.createSnapshot(path.toString(), name);
   },

@@ -31,7 +31,9 @@ export function pathText(path: Path): string {
 export function nodeError(reason: unknown, [syscall, ...paths]: Subject): unknown {
   if (!(reason instanceof CfsError)) return reason;
   const [code, errno, { next }] = [codeName(reason.code), -reason.errno, reason.details];
-  const usual = ownCalls.has(syscall) || explainedCodes.has(reason.code) ? undefined : systemTexts.get(errno)?.[1];
+  // A failed lookup has the bytes of the name in its text, and not its characters.
+  const isMissingPath = reason.code === "NOT_FOUND" && paths.length > 0 && !next;
+  const usual = (ownCalls.has(syscall) && !isMissingPath) || explainedCodes.has(reason.code) ? undefined : systemTexts.get(errno)?.[1];
   const texts = paths.flatMap((one) => (one === undefined ? [] : [pathText(one)]));
   const named = texts.map((text) => ` '${text}'`).join(" ->");
   const error = new Error(`${code}: ${usual ?? reason.text}, ${syscall}${named}${next ? `; ${next}` : ""}`, { cause: reason });

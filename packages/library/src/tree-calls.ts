@@ -1,17 +1,21 @@
 /** Clones, warm-up and snapshots: the work of the commands of these names, with library paths. */
+import { isUtf8 } from "node:buffer";
+import { setTimeout as delay } from "node:timers/promises";
 import { adminCalls, adminService, serviceClient } from "@cfs/api";
 import type { AdminService, ServiceClient } from "@cfs/api";
 import { clonePath, pathOf, Warmup } from "@cfs/client";
 import type { ApplyResult } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import type { Abortable, FileSystem, Path, Problems, Snapshot } from "./api.ts";
+import type { Abortable, FileSystem, Path, Problems } from "./api.ts";
 import { pathBytes, textOf } from "./arguments.ts";
 import type { Connection } from "./connection.ts";
 import { checkAborted, codeName } from "./node-errors.ts";
 import { realNames } from "./path-walk.ts";
+import { SnapshotCalls } from "./snapshot-calls.ts";
 
 const snapshotNameBytesMax = 128;
+const retryMs = 500;
 
 function problemsOf({ problemCount, problems }: Pick<ApplyResult, "problemCount" | "problems">): Problems {
   return { problemCount, problems: problems.map(({ path, code, message }) => ({ path, code: codeName(code), message })) };
@@ -44,7 +48,7 @@ export function treeCalls({
   const mustBeWritable = (): void => {
     if (isReadOnly) throw new CfsError("READ_ONLY", "this connection is read-only");
   };
-  const snapshotOf = ({ name, path, timeMs }: Snapshot): Snapshot => ({ name, path, timeMs });
+  const snapshots = new SnapshotCalls({ withAdmin, isAway: () => remote.state.kind === "connecting", pause: () => delay(retryMs) });
   return {
     clone: (from, to, options) =>
       calls.run(["clone", from, to], async () => {
@@ -70,19 +74,18 @@ export function treeCalls({
     createSnapshot: (path, name) =>
       calls.run(["snapshot", path], async () => {
         mustBeWritable();
-        const request = {
-          name: textOf("name", name, snapshotNameBytesMax),
-          path: Buffer.from(pathOf(await namesOf(path)), "latin1").toString() || "/",
-        };
+        textOf("name", name, snapshotNameBytesMax);
+        const bytes = Buffer.from(pathOf(await namesOf(path)) || "/", "latin1");
+        // The call takes a text, which would name another directory.
+        if (!isUtf8(bytes)) throw new CfsError("INVALID", "the path is not UTF-8", { details: { next: "name a directory above it" } });
         await vfs.whenDurable();
-        return snapshotOf((await withAdmin((admin) => admin.snapshotCreate(request))).snapshot);
+        return snapshots.create(bytes.toString(), name);
       }),
-    listSnapshots: () =>
-      calls.run(["snapshot"], async () => (await withAdmin((admin) => admin.snapshotList({ waitMs: 0 }))).snapshots.map(snapshotOf)),
+    listSnapshots: () => calls.run(["snapshot"], () => snapshots.list()),
     deleteSnapshot: (name) =>
       calls.run(["snapshot"], async () => {
         mustBeWritable();
-        await withAdmin((admin) => admin.snapshotDelete({ name: textOf("name", name, snapshotNameBytesMax) }));
+        await snapshots.delete(textOf("name", name, snapshotNameBytesMax));
       }),
   };
 }
