@@ -17,6 +17,9 @@ import { readStream, writeStream } from "./streams.ts";
 
 const defaultReadBytes = 16_384;
 
+/** For file-keys.ts. */
+export const filesOfHandles: WeakMap<FileHandle, OpenFile> = new WeakMap();
+
 class HandleQueue {
   readonly #calls: Calls;
   readonly #reads = new Set<Promise<unknown>>();
@@ -104,5 +107,6 @@ export function fileHandleOf(calls: Calls, file: OpenFile): FileHandle {
     close: () => queue.close(file),
     [Symbol.asyncDispose]: () => queue.close(file),
   };
+  filesOfHandles.set(handle, file);
   return handle;
 }

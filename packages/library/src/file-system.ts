@@ -24,13 +24,18 @@ export function vfsCalls(calls: Calls): VfsCalls {
   };
 }
 
+/** For file-keys.ts. */
+export const callsOfFileSystems: WeakMap<FileSystem, Calls> = new WeakMap();
+
 export function fileSystemOf(connection: Connection): FileSystem {
   const { calls, close } = connection;
-  return {
+  const fs: FileSystem = {
     ...vfsCalls(calls),
     ...treeCalls(connection),
     changes: (path, options) => changesOf(connection, path, options),
     close,
     [Symbol.asyncDispose]: close,
   };
+  callsOfFileSystems.set(fs, calls);
+  return fs;
 }
