@@ -24,6 +24,11 @@ _OFFSET_MAX = 2**53 - 1
 _files: "weakref.WeakSet[CfsFile]" = weakref.WeakSet()
 
 
+def draft_beside(path: str) -> str:
+    """Retention, snapshots, sites and the feed leave a draft alone. All servers know this kind."""
+    return f"{path.rpartition('/')[0]}/.cfs-draft-clone-{os.urandom(12).hex()}"
+
+
 class CfsFile(io.BufferedIOBase):
     """What `CfsFileSystem.open` returns. `fsync` and `close` make its data durable."""
 
@@ -36,10 +41,13 @@ class CfsFile(io.BufferedIOBase):
         if self._flags not in ("r", "w", "a", "x", "r+", "w+", "a+", "x+"):
             raise ValueError(f"invalid mode: {mode!r}")
         self._stored_path = path
+        # Until a transaction ends: the path that its draft will get, as on the wire.
+        self._replaces: str | None = None
         if not autocommit and self.writable():
             if "w" not in mode:
                 raise ValueError(f"a transaction replaces whole files, so it needs the mode 'wb', not {mode!r}")
-            self._stored_path = f"{path.rpartition('/')[0]}/.cfs-{os.urandom(12).hex()}.tmp"
+            real = fs._resolve(path)
+            self._stored_path, self._replaces = draft_beside(real), to_wire(real)
         self._is_inherited = False
         self._ahead, self._ahead_offset = b"", 0
         # These bytes end at the position.
@@ -47,7 +55,7 @@ class CfsFile(io.BufferedIOBase):
         # With this mark, a new agent checks that the writes since the last sync have arrived.
         self._unsynced: Message | None = None
         self._has_failed = False
-        opened = self._call("open", flags=self._flags)
+        opened = self._call("open", flags=self._flags, replaces=self._replaces)
         self._position: int = opened["size"] if "a" in mode else 0
         self._file = opened["file"]
         _files.add(self)
@@ -57,7 +65,13 @@ class CfsFile(io.BufferedIOBase):
         return {"call": call, "path": path, "file": self._file, "unsynced": self._unsynced, **fields}
 
     def _call(self, call: str, payload: memoryview = NO_PAYLOAD, /, **fields: object) -> Any:
-        return self._client.call(self._request(call, **fields), payload)
+        try:
+            return self._client.call(self._request(call, **fields), payload)
+        except OSError as error:
+            if self._replaces is None or error.filename != self._stored_path:
+                raise
+            # The caller does not know the name of the draft.
+            raise OSError(error.errno, error.strerror, self.path) from None
 
     def _check(self, *, reads: bool = False, writes: bool = False) -> None:
         if self.closed:
@@ -225,18 +239,18 @@ class CfsFile(io.BufferedIOBase):
         self.close()
         if self._has_failed:
             raise OSError(errno.EIO, "a write has failed, so the old file stays", self.path)
-        if self._stored_path != self.path:
-            self._call("rename", target=to_wire(self.path))
-            self._stored_path = self.path
+        if self._replaces is not None:
+            self._call("rename", target=self._replaces)
+            self._stored_path, self._replaces = self.path, None
 
     def discard(self) -> None:
         """Ends a transaction: the file is deleted."""
         try:
             self.close()
         finally:
-            if self._stored_path != self.path:
+            if self._replaces is not None:
                 self.fs.rm_file(self._stored_path)
-                self._stored_path = self.path
+                self._stored_path, self._replaces = self.path, None
 
     def __reduce__(self) -> tuple[Any, ...]:
         if self.writable():

@@ -1,5 +1,6 @@
 """The calls of fsspec as calls to the agent. It caches nothing: the agent's cache is coherent."""
 
+import base64
 import errno
 import os
 from collections.abc import Iterable, Iterator, Sequence
@@ -9,11 +10,13 @@ from typing import Any, Literal, TypeVar
 
 from fsspec import AbstractFileSystem
 from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.implementations.local import make_path_posix
 from fsspec.utils import stringify_path
 
 from ._batches import batches_of, read_ranges
 from ._client import client_for
 from ._connection import error_of, from_wire, to_wire
+from ._copies import move_by_copy, plan_copies
 from ._file import CfsFile
 
 Path = str | os.PathLike[str]
@@ -87,19 +90,29 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def _call(self, call: str, path: Path, **fields: object) -> Any:
         return self._client.call({"call": call, "path": self._wire(path), **fields})
 
+    def _resolve(self, path: Path) -> str:
+        return from_wire(self._call("resolve", path))
+
+    def _is_pattern(self, name: str) -> bool:
+        return has_magic(name) and not self.lexists(name)
+
     def _expand(self, path: Paths) -> list[str]:
         """Unlike `expand_path`, it keeps the order, and takes an existing name as it is."""
         names: list[str] = []
         for name in self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path)):
-            names += (self.glob(name) or [name]) if has_magic(name) and not self.exists(name) else [name]
+            names += (self.glob(name) or [name]) if self._is_pattern(name) else [name]
         return list(dict.fromkeys(names))
 
     def infos(self, paths: Sequence[Path]) -> list[Info | OSError]:
         """`info` for many paths in one batch. A path that fails has its error in its place."""
+        return self._infos(paths, follows=True)
+
+    def _infos(self, paths: Sequence[Path], *, follows: bool) -> list[Info | OSError]:
+        request = {"call": "stat", "follows": follows}
         return [
             error_of(found, path) if "errno" in found else {"name": from_wire(path), **found}
             for batch in batches_of(self._strip_protocol(list(paths)))
-            for path, found in zip(batch, self._client.call({"call": "stat", "paths": batch}), strict=True)
+            for path, found in zip(batch, self._client.call({**request, "paths": batch}), strict=True)
         ]
 
     def info(self, path: Path, **kwargs: Any) -> Info:
@@ -108,15 +121,18 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def sizes(self, paths: Sequence[Path]) -> list[int]:
         return [_value(found)["size"] for found in self.infos(paths)]
 
-    def _type(self, path: Path) -> str | None:
+    def _type(self, path: Path, *, follows: bool = True) -> str | None:
         # fsspec would also take a failure for a missing file, and a job would start from scratch.
         try:
-            return str(self.info(path)["type"])
+            return str(_value(self._infos([path], follows=follows)[0])["type"])
         except (FileNotFoundError, NotADirectoryError):
             return None
 
     def exists(self, path: Path, **kwargs: Any) -> bool:
         return self._type(path) is not None
+
+    def lexists(self, path: Path, **kwargs: Any) -> bool:
+        return self._type(path, follows=False) is not None
 
     def isdir(self, path: Path) -> bool:
         return self._type(path) == "directory"
@@ -152,6 +168,17 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         # fsspec would omit every failure, so `find` and `glob` could return half a data set.
         yield from super().walk(path, maxdepth, topdown, on_error or _omit_hidden, **kwargs)
 
+    def du(
+        self, path: Path, total: bool = True, maxdepth: int | None = None, withdirs: bool = False, **kwargs: Any
+    ) -> int | dict[str, int]:
+        # fsspec would ask again for each name, and fail at a broken link.
+        found = self.find(path, maxdepth, withdirs, detail=True, **kwargs)
+        sizes: dict[str, int] = {name: (entry or self.info(name))["size"] for name, entry in found.items()}
+        return sum(sizes.values()) if total else sizes
+
+    def _files_in(self, path: str) -> list[str]:
+        return [name for name, entry in self.find(path, detail=True).items() if entry["type"] == "file"]
+
     def _open(self, path: Path, mode: str = "rb", *args: Any, autocommit: bool = True, **kwargs: Any) -> CfsFile:
         return CfsFile(self, self._client, self._strip_protocol(path), mode, autocommit=autocommit)
 
@@ -183,7 +210,7 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         """The bytes of one file, or a dict of them by path, which is read as one batch."""
         paths = self._expand(path)
         if recursive:
-            paths = [name for top in paths for name in (self.find(top) if self.isdir(top) else [top])]
+            paths = [name for top in paths for name in (self._files_in(top) if self.isdir(top) else [top])]
         results = read_ranges(self._client, [(name, kwargs.get("start"), kwargs.get("end")) for name in paths])
         if isinstance(path, str | os.PathLike) and paths == [self._strip_protocol(path)]:
             return _value(next(results))
@@ -232,7 +259,11 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def rm(self, path: Paths, recursive: bool = False, maxdepth: int | None = None) -> None:
         paths = self._expand(path)
         if recursive and maxdepth is not None:
-            self._remove(sorted({name for top in paths for name in self.find(top, maxdepth)}), "file")
+            # `find` would follow a link at the top, to files outside the tree.
+            trees = (
+                self.find(top, maxdepth) if self._type(top, follows=False) == "directory" else [top] for top in paths
+            )
+            self._remove(sorted({name for tree in trees for name in tree}), "file")
         else:
             # A pattern can match a directory and what is in it.
             self._remove(sorted(paths, reverse=True), "tree" if recursive else "file")
@@ -240,10 +271,46 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def cp_file(self, path1: Path, path2: Path, **kwargs: Any) -> None:
         self._call("copy", path1, target=self._wire(path2))
 
+    def copy(
+        self,
+        path1: Paths,
+        path2: Paths,
+        recursive: bool = False,
+        maxdepth: int | None = None,
+        on_error: str | None = None,
+        **kwargs: Any,
+    ) -> None:
+        try:
+            plan = plan_copies(self, path1, _texts(path2), recursive, maxdepth, self.isdir)
+        except FileNotFoundError:
+            if on_error == "ignore" and not recursive:
+                return
+            raise
+        super().copy(plan.sources, plan.targets, recursive, on_error=on_error, **kwargs)
+        # They come last, so that no file is written through one.
+        for source, target in plan.links:
+            self._call("copyLink", source, target=self._wire(target))
+
+    def get(
+        self,
+        rpath: Paths,
+        lpath: Paths,
+        recursive: bool = False,
+        callback: Any = DEFAULT_CALLBACK,
+        maxdepth: int | None = None,
+        **kwargs: Any,
+    ) -> None:
+        if isinstance(lpath, str | os.PathLike):
+            # It makes no links: on this machine, they could lead anywhere.
+            rpath, lpath, _ = plan_copies(
+                self, rpath, make_path_posix(os.fspath(lpath)), recursive, maxdepth, os.path.isdir
+            )
+        super().get(rpath, lpath, recursive, callback, maxdepth, **kwargs)
+
     def mv(
         self, path1: Paths, path2: Paths, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any
     ) -> None:
-        """As mv(1): an atomic rename of each source, into the target if that is a directory."""
+        """As mv(1): moves each source, into the target if that is a directory."""
         if maxdepth is not None:
             raise ValueError("mv renames whole trees, so it takes no maxdepth")
         if isinstance(path2, str | os.PathLike):
@@ -258,7 +325,12 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         if not len(sources) == len(targets) == len(set(targets)):
             raise OSError(errno.EINVAL, "each source needs a target of its own, so nothing was moved")
         for source, target in zip(sources, targets, strict=True):
-            self._call("rename", source, target=self._wire(target))
+            try:
+                self._call("rename", source, target=self._wire(target))
+            except OSError as error:
+                if error.errno != errno.EXDEV:
+                    raise
+                move_by_copy(self, source, target)
 
     def clone(self, source: Path, target: Path) -> None:
         """Copies a file or a tree without copying its data. The target must not exist."""
@@ -297,9 +369,16 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             for event, _ in self._client.stream(lambda: request):
                 if event is not None:
                     request["since"] = event["position"]
+                    for field in "path", "from":
+                        if exact := event.get(f"{field}Base64"):
+                            event[field] = base64.b64decode(exact).decode("utf-8", "surrogateescape")
                     yield event
 
         return events()
+
+
+def _texts(paths: Paths) -> str | list[str]:
+    return os.fspath(paths) if isinstance(paths, str | os.PathLike) else [os.fspath(path) for path in paths]
 
 
 def _omit_hidden(error: OSError) -> None:

@@ -29,7 +29,14 @@ async function pytest(environment: string, ...chosen: string[]): Promise<string>
   expect(existsSync(join(installed, "cfs_fsspec/py.typed"))).toBe(true);
   const words = [process.execPath, ...programArguments([])].map((word) => `'${word.replaceAll("'", String.raw`'\''`)}'`);
   writeFileSync(program, `#!/bin/sh\nexec ${words.join(" ")} "$@"\n`, { mode: 0o755 });
-  const env = { ...site.env, TMPDIR: site.base, PYTHONPATH: installed, CFS_PROGRAM: program, CFS_TEST_PORT: `${await freePort()}` };
+  const env = {
+    ...site.env,
+    TMPDIR: site.base,
+    PYTHONPATH: installed,
+    CFS_PROGRAM: program,
+    CFS_TEST_NODE: process.execPath,
+    CFS_TEST_PORT: `${await freePort()}`,
+  };
   return await must(python, ["-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", join(root, "python/tests"), ...chosen], env);
 }
 

@@ -20,6 +20,7 @@ import { Channel } from "./channel.ts";
 import { fileCalls } from "./file-calls.ts";
 import { protocolVersion } from "./frame-format.ts";
 import type { Frame } from "./frame-format.ts";
+import { linkCalls } from "./link-calls.ts";
 import { nameCalls } from "./name-calls.ts";
 import { OpenFiles } from "./open-files.ts";
 import { parseRequest } from "./requests.ts";
@@ -68,6 +69,7 @@ export class Agent {
       cat: ({ ranges }, call) => reads.cat(ranges, call),
       ...statCalls,
       ...nameCalls,
+      ...linkCalls,
       ...treeCalls,
       ...fileCalls(this.#files, slabs),
     };

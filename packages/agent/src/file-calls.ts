@@ -2,7 +2,9 @@
 import { constants } from "node:fs";
 import { crc32 } from "node:zlib";
 import { CfsError } from "@cfs/core";
-import type { FileHandle } from "@cfs/library";
+import type { FileHandle, FileSystem, Stats } from "@cfs/library";
+import { keyOf } from "@cfs/library/file-keys";
+import { unlessCode } from "./call.ts";
 import type { Call, Handlers } from "./call.ts";
 import { payloadBytesMax } from "./frame-format.ts";
 import { KeptWrites } from "./kept-writes.ts";
@@ -17,23 +19,38 @@ import type { Slabs } from "./slabs.ts";
 const { O_CREAT, O_EXCL, O_TRUNC } = constants;
 const creations: Readonly<Record<string, number>> = { w: O_CREAT | O_TRUNC, a: O_CREAT, x: O_CREAT | O_EXCL };
 
+/** A transaction fails where a plain write would, and does so before the work. */
+async function replacedAt(fs: FileSystem, path: Buffer): Promise<Stats | null> {
+  await using handle = await unlessCode(["ENOENT"], fs.open(path, constants.O_WRONLY));
+  return handle && (await handle.stat());
+}
+
+/** Another group must not get the rights of the old one. */
+async function takeRights(handle: FileHandle, { uid, gid, mode }: Stats): Promise<void> {
+  const hasGroup = (await unlessCode(["EPERM"], handle.chown(-1, gid))) !== null;
+  await handle.chmod(hasGroup ? mode & 0o777 : (mode & 0o707) | ((mode & 0o7) << 3));
+  await unlessCode(["EPERM"], handle.chown(uid, -1));
+}
+
 async function open(
   files: OpenFiles,
   kept: KeptWrites,
-  { path, flags, note }: Requests["open"],
+  { path, flags, replaces, note }: Requests["open"],
   { fs, channel, owner }: Call,
 ): Promise<object> {
   files.mustHaveRoom();
   const creation = (await isAt(fs, path, note)) ? 0 : (creations[flags.charAt(0)] ?? 0);
-  const attempt = (): Promise<FileHandle> => fs.open(path, accessOf(flags) | creation);
+  const old = replaces === undefined ? null : await replacedAt(fs, replaces);
+  const attempt = (): Promise<FileHandle> => fs.open(path, accessOf(flags) | creation, old === null ? 0o666 : 0o600);
   const handle = await (creation === 0 ? attempt() : withParents(fs, path, attempt));
   try {
-    const stats = await handle.stat({ bigint: true });
+    if (old !== null) await takeRights(handle, old);
+    const [stats, key] = [await handle.stat({ bigint: true }), await keyOf(handle)];
     if (stats.isDirectory()) throw new CfsError("IS_DIRECTORY", "Is a directory");
     if ((creation & O_EXCL) !== 0) await channel.sendMore({ note: String(stats.ino) });
     if (creation !== 0) await kept.after(handle, 0);
     channel.signal.throwIfAborted();
-    return { size: Number(stats.size), file: { id: files.add(handle, owner), ino: String(stats.ino), flags } };
+    return { size: Number(stats.size), file: { id: files.add(handle, owner), ino: String(stats.ino), key, flags } };
   } catch (reason) {
     await handle.close();
     throw reason;

@@ -11,7 +11,7 @@ import type { FileSystem } from "@cfs/library";
 import { unlessCode } from "./call.ts";
 import type { Call, Handlers } from "./call.ts";
 
-function parentOf(path: Buffer): Buffer {
+export function parentOf(path: Buffer): Buffer {
   return Buffer.from(dirname(path.toString("latin1")), "latin1");
 }
 
@@ -24,7 +24,7 @@ export async function isAt(fs: FileSystem, path: Buffer, ino: string | undefined
 }
 
 /** `fs.sync` would also report the failed writes of other programs. */
-async function sync(fs: FileSystem, path: Buffer): Promise<void> {
+export async function sync(fs: FileSystem, path: Buffer): Promise<void> {
   await using handle = await unlessCode(["ENOENT", "EACCES", "ENXIO"], fs.open(path));
   await (handle ?? fs).sync();
 }

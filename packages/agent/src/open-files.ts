@@ -1,6 +1,6 @@
 /**
  * The open files of all programs. A forked child uses the handle of its parent, and a file that an
- * earlier agent had open is opened again by its path.
+ * earlier agent had open is opened again by its key, or in a snapshot by its path.
  *
  * Invariant: a program never gets another inode than it has opened, or one that lacks its writes.
  */
@@ -9,6 +9,7 @@ import { constants } from "node:fs";
 import { crc32 } from "node:zlib";
 import { CfsError } from "@cfs/core";
 import type { FileHandle, FileSystem } from "@cfs/library";
+import { openByKey } from "@cfs/library/file-keys";
 import { unlessCode } from "./call.ts";
 import type { Call } from "./call.ts";
 import type { FileName, WriteMark } from "./requests.ts";
@@ -22,10 +23,11 @@ export function accessOf(flags: string): number {
 }
 
 export async function reopen(fs: FileSystem, { path, file }: FileName, flags: string): Promise<FileHandle> {
-  const handle = await unlessCode(["ENOENT", "ENOTDIR", "EISDIR"], fs.open(path, accessOf(flags)));
+  const opening = file.key === undefined ? fs.open(path, accessOf(flags)) : openByKey(fs, file.key, accessOf(flags));
+  const handle = await unlessCode(["ENOENT", "ENOTDIR", "EISDIR", "ESTALE"], opening);
   if (handle !== null && String((await handle.stat({ bigint: true })).ino) === file.ino) return handle;
   await handle?.close();
-  throw new CfsError("STALE_HANDLE", "cfs agent had to open the file again, but it was moved, replaced or deleted");
+  throw new CfsError("STALE_HANDLE", "cfs agent had to open the file again, but it was replaced or deleted");
 }
 
 /** Changes reach the servers in their order, so the last write stands for all. */

@@ -74,17 +74,19 @@ type Noted<Note> = { readonly note: Note | undefined };
 
 /** All that a successor needs to open the file again. */
 export interface FileName extends AtPath {
-  readonly file: { readonly id: string; readonly ino: string; readonly flags: string };
+  readonly file: { readonly id: string; readonly ino: string; readonly key: string | undefined; readonly flags: string };
   readonly unsynced: WriteMark | undefined;
 }
 
 export interface Requests {
   hello: { readonly version: number; readonly owner: string; readonly settings: Settings; readonly window: WindowOffer | undefined };
   ping: object;
-  stat: { readonly paths: readonly Buffer[] };
+  stat: { readonly paths: readonly Buffer[]; readonly follows: boolean | undefined };
+  resolve: AtPath;
   list: AtPath;
   cat: { readonly ranges: readonly Range[] };
-  open: AtPath & { readonly flags: string } & Noted<string>;
+  /** `replaces`: the new file is a draft, and will get this path. */
+  open: AtPath & { readonly flags: string; readonly replaces: Buffer | undefined } & Noted<string>;
   read: FileName & Range;
   write: FileName & { readonly start: number } & Noted<number>;
   size: FileName;
@@ -95,6 +97,7 @@ export interface Requests {
   remove: { readonly paths: readonly Buffer[]; readonly kind: string } & Noted<readonly string[]>;
   rename: TwoPaths & Noted<string>;
   copy: TwoPaths;
+  copyLink: TwoPaths;
   chmod: AtPath & { readonly mode: number };
   touch: AtPath;
   clone: TwoPaths & Noted<string>;
@@ -119,7 +122,7 @@ const range: Reader<Range> = (value, name) =>
   Array.isArray(value) ? { path: path(value[0], name), start: offset(value[1], name), end: offset(value[2], name) } : refuse(name, "lists");
 const file = {
   path,
-  file: record({ id: word, ino: word, flags }),
+  file: record({ id: word, ino: word, key: optional(word), flags }),
   unsynced: optional(record({ end: count, lengthBytes: integer(0, markBytesMax), crc: count })),
 };
 
@@ -131,10 +134,11 @@ const readers: { readonly [Call in keyof Requests]: Reader<Requests[Call]> } = {
     window: optional(record({ pid: count, fd: count, nonce: word })),
   }),
   ping: record({}),
-  stat: record({ paths: list(path) }),
+  stat: record({ paths: list(path), follows: optional(claim) }),
+  resolve: record({ path }),
   list: record({ path }),
   cat: record({ ranges: list(range) }),
-  open: record({ path, flags, note: optional(word) }),
+  open: record({ path, flags, replaces: optional(path), note: optional(word) }),
   read: record({ ...file, start: count, end: count }),
   write: record({ ...file, start: count, note: optional(count) }),
   size: record(file),
@@ -145,6 +149,7 @@ const readers: { readonly [Call in keyof Requests]: Reader<Requests[Call]> } = {
   remove: record({ paths: list(path), kind: matching(/^(?:file|directory|tree)$/, "file, directory or tree"), note: optional(list(word)) }),
   rename: record({ path, target: path, note: optional(word) }),
   copy: record({ path, target: path }),
+  copyLink: record({ path, target: path }),
   chmod: record({ path, mode: integer(0, 0xff_ff) }),
   touch: record({ path }),
   clone: record({ path, target: path, note: optional(word) }),

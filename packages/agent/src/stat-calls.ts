@@ -13,8 +13,8 @@ function infoOf(stats: Stats): object {
 }
 
 export const statCalls: Handlers<"stat" | "list"> = {
-  async stat({ paths }, { fs, channel: { signal } }) {
-    const outcomes = await fs.statFiles(paths, { signal });
+  async stat({ paths, follows }, { fs, channel: { signal } }) {
+    const outcomes = await fs.statFiles(paths, { signal, follow: follows ?? true });
     return outcomes.map((outcome) => (outcome.status === "fulfilled" ? infoOf(outcome.value) : failureOf(outcome.reason)));
   },
 

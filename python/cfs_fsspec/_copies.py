@@ -1,0 +1,91 @@
+"""What a copy takes, and where it puts that.
+
+The walk of fsspec is made for buckets. It takes each name with a bracket for a pattern, makes an
+empty directory of a link, and silently leaves out a directory that it may not read.
+"""
+
+import errno
+import os
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from fsspec.utils import other_paths
+
+from ._file import draft_beside
+
+if TYPE_CHECKING:
+    from ._file_system import CfsFileSystem, Info, Paths
+
+
+class Copies(NamedTuple):
+    sources: list[str]
+    targets: list[str]
+    # The links that lead to no file, each with its target.
+    links: list[tuple[str, str]]
+
+
+def _tree(fs: "CfsFileSystem", top: "Info", depth: int | None) -> Iterator[tuple[str, str]]:
+    waiting = [(top, 0)]
+    while waiting:
+        entry, level = waiting.pop()
+        yield entry["name"], entry["type"]
+        if entry["type"] == "directory" and level != depth:
+            with suppress(FileNotFoundError):
+                waiting += ((child, level + 1) for child in fs.ls(entry["name"]))
+
+
+def plan_copies(
+    fs: "CfsFileSystem",
+    source: "Paths",
+    target: str | list[str],
+    recursive: bool,
+    maxdepth: int | None,
+    isdir: Callable[[str], bool],
+) -> Copies:
+    """The targets follow the conventions of fsspec. `isdir` looks at their side."""
+    if maxdepth is not None and maxdepth < 1:
+        raise ValueError("maxdepth must be at least 1")
+    is_one = isinstance(source, str | os.PathLike)
+    given = [os.fspath(one) for one in ([source] if isinstance(source, str | os.PathLike) else source)]
+    if not is_one and isinstance(target, list):
+        return Copies(given, target, [])
+    types: dict[str, str] = {}
+    is_pattern = False
+    for name in fs._strip_protocol(given):
+        if is_pattern := fs._is_pattern(name):
+            for match in fs.glob(name, maxdepth, detail=True).values():
+                types.update(_tree(fs, match, (maxdepth and maxdepth - 1) if recursive else 0))
+        elif is_one or recursive:
+            types.update(_tree(fs, fs.info(name), maxdepth if recursive else 0))
+        else:
+            types[name] = "file"
+    if given and not types:
+        raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), given[0])
+    has_directories = not is_one or (recursive and maxdepth is None)
+    names = sorted(name for name, kind in types.items() if has_directories or kind != "directory")
+    if not names:
+        return Copies([], [], [])
+    is_into = isinstance(target, str) and (target.endswith("/") or isdir(target))
+    keeps_name = len(names) == 1 if is_pattern else is_into and os.path.basename(given[0]) not in ("", "..")
+    targets = dict(zip(names, other_paths(names, target, keeps_name, not is_one), strict=True))
+    links = [(name, targets.pop(name)) for name in names if types[name] == "link"]
+    return Copies(list(targets), list(targets.values()), links)
+
+
+def move_by_copy(fs: "CfsFileSystem", source: str, target: str) -> None:
+    """No rename crosses the border of a quota. The source goes when its whole copy is durable."""
+    source, target = (
+        f"{fs._resolve(parent).rstrip('/')}/{name}" for parent, name in map(os.path.split, (source, target))
+    )
+    if f"{target}/".startswith(f"{source}/"):
+        raise OSError(errno.EINVAL, "a directory cannot move into itself", source, None, target)
+    draft = draft_beside(target)
+    try:
+        fs._call("copyLink" if fs._type(source, follows=False) == "link" else "clone", source, target=fs._wire(draft))
+        fs._call("rename", draft, target=fs._wire(target))
+    except OSError as error:
+        with suppress(OSError):
+            fs._remove([draft], "tree")
+        raise OSError(error.errno, error.strerror, source, None, target) from None
+    fs._remove([source], "tree")
