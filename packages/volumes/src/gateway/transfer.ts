@@ -116,6 +116,8 @@ export async function importVolume(call: CallVerb, name: string, options: Transf
   const { uri } = await call("locate", { exportName });
   using client = await FlushClient.open(nbdAddress(uri), exportName, options.signal);
   await copyPieces({ source: fileImage(path, format), target: nbdImage(uri), begin, end, note, flush: () => client.flush() }, options);
+  // The last note detaches the volume, and the gateway warns of each client that it cuts off.
+  await client.leave();
   return await note(sizeBytes);
 }
 

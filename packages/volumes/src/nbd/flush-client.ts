@@ -38,18 +38,28 @@ export class FlushClient implements Disposable {
   }
 
   async flush(): Promise<void> {
-    const request = Buffer.alloc(requestBytes);
-    request.writeUInt32BE(magic.request);
-    request.writeUInt16BE(command.flush, 6);
-    this.#socket.write(request);
+    this.#send(command.flush);
     const errno = (await this.#read(simpleBytes)).readUInt32BE(4);
     if (errno === 0) return;
     const details = { next: "remove the cause, and run the same command again" };
     throw CfsError.fromErrno(errno, "the gateway could not store the data", { details });
   }
 
+  /** The gateway sends no reply, but closes the connection when it has closed the export. */
+  async leave(): Promise<void> {
+    this.#send(command.disconnect);
+    await Promise.allSettled([this.#read(1)]);
+  }
+
   [Symbol.dispose](): void {
     this.#socket.destroy();
+  }
+
+  #send(type: number): void {
+    const request = Buffer.alloc(requestBytes);
+    request.writeUInt32BE(magic.request);
+    request.writeUInt16BE(type, 6);
+    this.#socket.write(request);
   }
 
   async #read(lengthBytes: number): Promise<Buffer> {
