@@ -38,9 +38,16 @@ function gatewayRow({ kind, host, address, serves, servedCount, version, state, 
   return [kind, host, address || "?", served, version || "?", state, ...traffic].map((text) => shownText(text));
 }
 
-function volumeRow({ name, tenant, state, sizeBytes, usedBytes, snapshotCount, openOn }: Volume): string[] {
+function volumeRow({ name, tenant, state, sizeBytes, usedBytes, snapshotCount, openOn, writer, movingTo }: Volume): string[] {
   const figures = state === "unknown" ? ["?", "?", "?"] : [formatBytes(sizeBytes), formatBytes(usedBytes), formatCount(snapshotCount)];
-  return [name, tenant || "-", state, ...figures, shownText(openOn.join(", ")) || "-"];
+  return [
+    name,
+    tenant || "-",
+    state,
+    ...figures,
+    shownText(openOn.join(", ")) || "-",
+    shownText(movingTo ? `${writer} (moving to ${movingTo})` : writer) || "-",
+  ];
 }
 
 async function runHostList({ server, search = "" }: SearchFlags, ui: Ui): Promise<void> {
@@ -73,7 +80,7 @@ async function runVolumeList({ server, search = "" }: SearchFlags, ui: Ui): Prom
   // Only the pages of the dashboard have the snapshots, so an empty list would mislead.
   ui.result({ volumes: volumes.map(({ snapshots: _snapshots, ...volume }) => volume) }, () => {
     if (volumes.length === 0) ui.print(search === "" ? "there is no volume; see: cfs volume create --help" : "no volume fits this search");
-    else ui.table(["volume", "tenant", "state", "size", "used", "snapshots", "open on"], volumes.map(volumeRow));
+    else ui.table(["volume", "tenant", "state", "size", "used", "snapshots", "open on", "attached to"], volumes.map(volumeRow));
   });
 }
 

@@ -27,6 +27,12 @@ const columns: readonly Column<Volume>[] = [
   { ...figureColumn("Used", ({ usedBytes }) => formatBytes(usedBytes)), isMinor: true },
   { ...figureColumn("Snapshots", ({ snapshotCount }) => formatCount(snapshotCount)), isMinor: true },
   { title: "Open on", kind: "name", isMinor: true, cell: ({ openOn }) => shown(openOn.join(", ")) || "–" },
+  {
+    title: "Attached to",
+    kind: "name",
+    isMinor: true,
+    cell: ({ writer, movingTo }) => shown(movingTo ? `${writer} (moving to ${movingTo})` : writer) || "–",
+  },
 ];
 
 export function VolumesPanel(): JSX.Element {

@@ -62,12 +62,28 @@ test("a viewer gets no name of a share or of a directory", () => {
   expect(JSON.stringify(adminCalls.gatewayList.viewed?.({ gateways } as never))).not.toContain("merger");
 });
 
+const moving = { ...record, epoch: 3, attachments: [{ client: "h1", isReadOnly: false, key: "k" }], migration: { client: "h2", epoch: 4 } };
+
+test.each([
+  [{}, "h1", "h2"],
+  [{ epoch: 5 }, "h1", ""],
+  [{ attachments: [] }, "", ""],
+  [{ attachments: [{ client: "h1", isReadOnly: true, key: "k" }] }, "", ""],
+])("a record names its writer, and the target of a migration that still holds: %j", (fields, writer, movingTo) => {
+  expect(parseVolumeRecord(JSON.stringify({ ...moving, ...fields }))).toMatchObject({ writer, movingTo });
+});
+
 test("a record with any field is read or rejected", () => {
   fc.assert(
-    fc.property(fc.constantFrom(...Object.keys(record)), fc.jsonValue(), fc.string(), (name, value, text) => {
-      expect(parseVolumeRecord(text)).toBeNull();
-      expect(Number.isSafeInteger(parseVolumeRecord(JSON.stringify({ ...record, [name]: value }))?.sizeBytes ?? 0)).toBe(true);
-    }),
+    fc.property(
+      fc.constantFrom(...Object.keys(record), "attachments", "migration", "epoch"),
+      fc.jsonValue(),
+      fc.string(),
+      (name, value, text) => {
+        expect(parseVolumeRecord(text)).toBeNull();
+        expect(Number.isSafeInteger(parseVolumeRecord(JSON.stringify({ ...moving, [name]: value }))?.sizeBytes ?? 0)).toBe(true);
+      },
+    ),
   );
 });
 

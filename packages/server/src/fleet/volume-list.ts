@@ -19,7 +19,7 @@ import { byName } from "./host-list.ts";
 import type { Owner } from "./owners.ts";
 
 type Views = Pick<Port<"views">, "dirent" | "inode" | "list" | "xattrText">;
-type Facts = Pick<Volume, "state" | "sizeBytes" | "usedBytes" | "snapshotCount" | "snapshots">;
+type Facts = Pick<Volume, "state" | "sizeBytes" | "usedBytes" | "snapshotCount" | "snapshots" | "writer" | "movingTo">;
 
 export interface VolumeSources {
   readonly views: Views;
@@ -44,8 +44,9 @@ const pageMax = 1_000;
 const readsAtOnce = 32;
 const gatewaysMax = 8;
 const phases = ["creating", "importing", "ready", "deleting"] as const;
-const unknown: Facts = { state: "unknown", sizeBytes: 0, usedBytes: 0, snapshotCount: 0, snapshots: [] };
+const unknown: Facts = { state: "unknown", sizeBytes: 0, usedBytes: 0, snapshotCount: 0, snapshots: [], writer: "", movingTo: "" };
 const snapshotsMax = 200;
+const clientLengthMax = 128;
 
 const rules: ListRules<Found> = {
   textOf: ({ owner, name }) => `${owner.name} ${name}`,
@@ -68,6 +69,17 @@ function snapshotOf(value: unknown): VolumeSnapshot[] {
   return isName(name) ? [{ name, timeMs: isSize(timeMs) ? timeMs : 0 }] : [];
 }
 
+/** The attachment of a plain export name has no key, and can outlast its dead gateway. */
+function writersOf({ attachments, migration, epoch }: Readonly<Record<string, unknown>>): Pick<Facts, "writer" | "movingTo"> {
+  const nameOf = ({ client }: Record<string, unknown>): string =>
+    typeof client === "string" ? client.slice(0, clientLengthMax).toWellFormed() : "";
+  const first = Object(Array.isArray(attachments) ? attachments[0] : null) as Record<string, unknown>;
+  if (first["isReadOnly"] !== false || first["key"] === null) return { writer: "", movingTo: "" };
+  // A detach by 0.3.0 leaves the migration of an earlier writer in the record.
+  const next = Object(migration) as Record<string, unknown>;
+  return { writer: nameOf(first), movingTo: isSize(epoch) && next["epoch"] === epoch + 1 ? nameOf(next) : "" };
+}
+
 /** Null for what is no record of format 1. */
 export function parseVolumeRecord(text: string): (Omit<Facts, "usedBytes"> & { readonly image: string }) | null {
   let fields: Readonly<Record<string, unknown>>;
@@ -80,7 +92,14 @@ export function parseVolumeRecord(text: string): (Omit<Facts, "usedBytes"> & { r
   const state = phases.find((known) => known === phase);
   if (format !== 1 || state === undefined || !isSize(sizeBytes) || !Array.isArray(snapshots)) return null;
   if (typeof image !== "string" || !/^[\w-]{1,64}\/[\w-]{1,64}$/.test(image)) return null;
-  return { state, sizeBytes, snapshotCount: snapshots.length, snapshots: snapshots.slice(0, snapshotsMax).flatMap(snapshotOf), image };
+  return {
+    state,
+    sizeBytes,
+    snapshotCount: snapshots.length,
+    snapshots: snapshots.slice(0, snapshotsMax).flatMap(snapshotOf),
+    ...writersOf(fields),
+    image,
+  };
 }
 
 async function find(views: Views, { root }: Owner, path: string, kind: "file" | "directory"): Promise<InodeNumber | null> {
