@@ -142,7 +142,11 @@ export class Volumes {
             details: { next: `delete them with it: cfs volume delete ${name} --snapshots` },
           });
         }
-        for (const { image } of [record, ...record.snapshots]) await this.catalog.mustBeUnread(image, name);
+        for (const { image } of [record, ...record.snapshots]) {
+          await this.catalog.mustBeUnread(image, name);
+          // No way leads back from the state "deleting".
+          await this.#backend.mustBeChangeable(image);
+        }
       }
       return this.catalog.erase(record);
     });
