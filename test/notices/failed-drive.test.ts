@@ -50,7 +50,11 @@ test.skipIf(whySkipped("notices") !== null)(
       const text = mail.mails[1]?.text ?? "";
       expect(text).toMatch(/next: cfs admin drive replace \w{8} NEWDIR/);
 
+      // A mail seldom comes within the hours of a sign-in.
+      await page.context().clearCookies();
       await page.goto(/dashboard: (\S+)/.exec(text)?.[1] ?? "");
+      await page.getByText("open the link that it prints").waitFor();
+      await page.goto((await cfs<{ url: string }>("admin dashboard")).url);
       await expectText(page, "The drive of your notice", "Replace the drive");
       await inspect(page, "noticed-drive");
       await (await Dialog.open(page, /^Replace the drive/, { "Directory of the new drive": fresh })).finish("The drive is replaced");

@@ -9,6 +9,7 @@ import { learnOwnServer } from "./command-servers.ts";
 import { Frame } from "./frame.tsx";
 import { Gate } from "./gate.tsx";
 import type { GateKind } from "./gate.tsx";
+import { keepNoticedPlace, returnToNoticedPlace } from "./noticed-place.ts";
 import { ActionHost } from "./parts/action.tsx";
 import { finishLogin, isBackFromProvider } from "./provider-login.ts";
 import { applyTheme } from "./theme.tsx";
@@ -19,6 +20,7 @@ const show = (page: ComponentChildren): void => render(page, document.getElement
 let provider = "";
 
 function lock(kind: GateKind): void {
+  if (kind !== "left") keepNoticedPlace();
   show(<Gate kind={kind} provider={provider} />);
   client.clear();
 }
@@ -89,6 +91,7 @@ async function start(): Promise<void> {
   );
   const [kind] = await Promise.all([enter(secret), asking]);
   if (kind !== null) return lock(kind);
+  if (secret !== "") returnToNoticedPlace();
   show(
     <QueryClientProvider client={client}>
       <LocationProvider scope={base}>
