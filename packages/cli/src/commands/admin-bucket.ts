@@ -1,10 +1,11 @@
 /** `cfs admin bucket`: the buckets of the S3 API, without an S3 client or a key. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Bucket } from "@cfs/api";
-import { parseExpiryDays, parseOwnerId } from "@cfs/core/typed-changes";
+import { parseExpiryDays } from "@cfs/core/typed-changes";
 import { type Command, Option } from "commander";
 import { type AdminClient, type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { flag, UsageError } from "../input/parse.ts";
+import { ownerId, primaryGroup } from "../input/quota-values.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -14,8 +15,8 @@ interface PlaceFlags extends ServerFlags {
 }
 
 interface CreateFlags extends PlaceFlags {
-  readonly user: number;
-  readonly group?: number;
+  readonly user: string;
+  readonly group?: string;
   readonly objectLock?: true;
 }
 
@@ -79,10 +80,12 @@ function createCommand(ui: Ui): Command {
     description: "make a bucket",
     examples: [["cfs admin bucket create photos --user 1000", "for the keys of user 1000"]],
   })
-    .requiredOption("--user <number>", "its owner: the user of the access keys", flag(parseOwnerId))
-    .option("--group <number>", "its group (default: the same number)", flag(parseOwnerId))
+    .requiredOption("--user <user>", "its owner: the user of the access keys, by number or name")
+    .option("--group <group>", "its group (default: that of a named user, or the same number)")
     .option("--object-lock", "let clients lock versions; versioning then stays on for good")
-    .action(async (name: string, { server, tenant = "", root = "", user: uid, group: gid = uid, objectLock }: CreateFlags) => {
+    .action(async (name: string, { server, tenant = "", root = "", user, group, objectLock }: CreateFlags) => {
+      const uid = await ownerId("user", user, ui.signal);
+      const gid = await (group === undefined ? primaryGroup(user, ui.signal) : ownerId("group", group, ui.signal));
       await withAdmin(server, ui, (admin) => admin.bucketCreate({ tenant, root, name, uid, gid, hasObjectLock: objectLock === true }));
       ui.result({ created: name }, () => ui.print(`created bucket ${name}`));
     });
