@@ -17,6 +17,7 @@ export interface PageQuery {
   readonly order: string;
   readonly after: string;
   readonly limit: number;
+  readonly readsAgain?: boolean;
 }
 
 export interface PageInfo {

@@ -13,13 +13,20 @@ interface ControlProps {
 const typingMs = 250;
 const shownAgeMsMin = 5_000;
 
-export function Pager({ label, paging: { query, page, isTurning, change } }: ControlProps): JSX.Element | null {
+export function Pager({ label, paging: { query, page, isTurning, change, readAgain } }: ControlProps): JSX.Element | null {
   const { matchCount = 0, skippedCount = 0, previous = "", next = "", readCount, ageMs = 0 } = page ?? {};
   // A list can shrink while somebody looks at its last page.
   const isPastEnd = !isTurning && skippedCount > 0 && skippedCount === matchCount;
   useEffect(() => void (isPastEnd && change({ after: previous })), [isPastEnd, previous]);
   if (readCount !== undefined) return <small role="status">The server reads this long list: {formatCount(readCount)} rows so far…</small>;
-  const age = ageMs >= shownAgeMsMin && <small>This long list was read {duration(ageMs)} ago, so newer rows can be missing.</small>;
+  const age = ageMs >= shownAgeMsMin && (
+    <small>
+      This long list was read {duration(ageMs)} ago, so newer rows can be missing.{" "}
+      <button type="button" class="action" onClick={() => void readAgain?.().catch(reportError)}>
+        Read it again
+      </button>
+    </small>
+  );
   if (skippedCount === 0 && next === "") return age || null;
   // A disabled button would lose the focus.
   const button = (text: string, isPossible: boolean, after: string): JSX.Element => (

@@ -3,7 +3,7 @@ import type { PageInfo } from "@cfs/api";
 import { firstPage, pageOf } from "@cfs/core/paging";
 import type { ListRules, PageQuery } from "@cfs/core/paging";
 import { useState } from "preact/hooks";
-import { useCall } from "../api.ts";
+import { call, useCall } from "../api.ts";
 import type { Answer, Name, ReplyOf, RequestOf } from "../api.ts";
 
 export interface Paging {
@@ -14,6 +14,8 @@ export interface Paging {
   readonly isTurning: boolean;
   /** Without `after` it goes to the first page. */
   readonly change: (fields: Partial<PageQuery>) => void;
+  /** Has the server read a long list now. */
+  readonly readAgain?: () => Promise<unknown>;
 }
 
 type PagedName = { [N in Name]: "page" extends keyof RequestOf<N> ? N : never }[Name];
@@ -52,7 +54,10 @@ export function useServedPage<N extends PagedName>(
     { ...request, page },
     { everyMs: (reply) => (pageIn(reply)?.readCount === undefined ? everyMs : askAgainMs) },
   );
-  return { answer, paging: { query, change, page: pageIn(answer.data), isTurning: answer.isPlaceholderData } };
+  // The poll shows the progress, or the failure.
+  const readAgain = (): Promise<unknown> =>
+    Promise.allSettled([call(name, { ...request, page: { ...page, readsAgain: true } })]).then(() => answer.refetch());
+  return { answer, paging: { query, change, readAgain, page: pageIn(answer.data), isTurning: answer.isPlaceholderData } };
 }
 
 export function useLocalPage<Row>(

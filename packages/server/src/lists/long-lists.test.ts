@@ -56,6 +56,15 @@ test("an open page keeps its rows while its list is read again", async () => {
   expect([(await lists.page(list, firstPage)).rows[0], state.scanCount]).toEqual([-1, 2]);
 });
 
+test("a visitor gets a new row without waiting for the next scan, and two clicks cost one", async () => {
+  const { state, list, lists, whole } = bedOf(12_800, 50);
+  await whole();
+  state.rows = [...state.rows, -1];
+  expect((await whole()).rows[0]).toBe(0);
+  for (let count = 0; count < 2; count++) await lists.page(list, { ...firstPage, readsAgain: true });
+  expect([(await whole()).rows[0], state.scanCount]).toEqual([-1, 2]);
+});
+
 test("a short list shows each change, and a failure is reported once", async () => {
   const { state, list, lists, whole } = bedOf(100, 50);
   await whole();

@@ -82,6 +82,8 @@ export class LongLists implements Disposable {
     const nowMs = this.#clock.monotonicMs();
     this.#forget(nowMs);
     const id = JSON.stringify([list.id, list.tenantId, query.search, query.order]);
+    // One that runs stays, so that many clicks cannot keep it from its end.
+    if (query.readsAgain === true) for (const scan of this.#scans) if (scan.id === id && scan.endedMs !== null) this.#scans.delete(scan);
     const own = [...this.#scans].filter((scan) => scan.id === id) as Scan<Row>[];
     const kept = own.findLast(({ endedMs, failure, window }) => endedMs !== null && (failure !== null || window.cut(query) !== null));
     if (kept !== undefined && this.#isFresh(kept, nowMs)) return this.#answer(kept, query);
