@@ -68,7 +68,11 @@ function effectOf({ hasVersioning, isPublic, expireDays, expireVersionsDays }: W
       "The bucket keeps what S3 clients replace or delete.",
       "The bucket keeps no new versions. Those that exist stay.",
     ),
-    either(isPublic, "Everybody who reaches a gateway can read its objects, without a key.", "A read needs a key."),
+    either(
+      isPublic,
+      "Everybody who reaches a gateway can read its objects without a key, except those with aws:kms or SSE-C.",
+      "A read needs a key.",
+    ),
     expiry("objects", expireDays, "written"),
     expiry("old versions", expireVersionsDays, "replaced"),
   ];
