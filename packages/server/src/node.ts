@@ -21,6 +21,7 @@ import type { Health } from "./admin/health.ts";
 import { nodesOf, ownCalls } from "./admin/own-calls.ts";
 import { ownHealth, withOwnVerdict } from "./admin/own-health.ts";
 import type { OwnFacts } from "./admin/own-health.ts";
+import { ScrubRuns } from "./admin/scrub-runs.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { RestoreHost } from "./files/restore-host.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
@@ -63,6 +64,7 @@ export class Node {
   readonly #sites: SiteHost;
   readonly #restores: RestoreHost;
   readonly #changers: Changers;
+  readonly #scrubs: ScrubRuns;
   readonly metrics: NodeMetrics;
   readonly notices: NodeNotices;
   /** HOST:PORT, where others reach this node; empty before it listens. */
@@ -96,6 +98,7 @@ export class Node {
     this.notices = this.#openNotices();
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
+    this.#scrubs = new ScrubRuns(clock);
     this.#changers = new Changers(clock, () => this.#restores.entrance);
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
@@ -229,6 +232,7 @@ export class Node {
       sites: this.#sites,
       restores: this.#restores,
       changers: this.#changers,
+      scrubs: this.#scrubs,
       ...this.#view,
       shards,
       directReads: { tickets: this.#parts.tickets, addressOf: (node: number) => this.#addressOf(node) },

@@ -30,6 +30,7 @@ import type { AdminParts } from "./admin/admin-service.ts";
 import { refusedWhileDark } from "./admin/dark-status.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { previewCall } from "./admin/preview-call.ts";
+import type { ScrubRuns } from "./admin/scrub-runs.ts";
 import { timeCalls } from "./admin/time-calls.ts";
 import { upgradeCalls } from "./admin/upgrade-calls.ts";
 import { Waits } from "./admin/waits.ts";
@@ -58,6 +59,7 @@ export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "
   readonly sites: SiteHost;
   readonly restores: RestoreHost;
   readonly changers: Changers;
+  readonly scrubs: ScrubRuns;
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;

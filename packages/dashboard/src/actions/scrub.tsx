@@ -19,7 +19,7 @@ function StartForm(): JSX.Element {
       submit="Start"
       run={() =>
         call("scrub", { bytesPerSecondMax: rate.value ?? 0 }).then(
-          () => "The scrub has begun, and goes on if you leave. The page Events gets its result.",
+          () => "The scrub has begun, and goes on if you leave. This panel and the page Events get its result.",
         )
       }
     >

@@ -1,12 +1,14 @@
 /** How old the oldest check of the data is, and the scrub that somebody has started. */
-import type { StatusReply } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import type { ScrubResult, StatusReply } from "@cfs/api";
+import { counted, formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { ScrubAction } from "../actions/scrub.tsx";
 import { detailsOf, useCall, useStatus } from "../api.ts";
 import { Meter } from "../parts/meter.tsx";
 import { LoadedPanel } from "../parts/panel.tsx";
-import { duration } from "../text.ts";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { duration, moment, shown } from "../text.ts";
 
 function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
   const { scrub } = detailsOf(status);
@@ -30,8 +32,26 @@ function Scrub({ status }: { readonly status: StatusReply }): JSX.Element {
   );
 }
 
+const columns: readonly Column<string>[] = [{ title: "Finding", kind: "name", cell: (text) => shown(text) }];
+
+function Result({ endedMs, findings, omittedCount }: ScrubResult): JSX.Element {
+  const count = findings.length + omittedCount;
+  const omitted =
+    findings.length === 0
+      ? "An operator can see them."
+      : `${formatCount(omittedCount)} are left out. For all damage that remains: cfs admin scrub`;
+  return (
+    <>
+      <p>
+        The scrub of {moment(endedMs)} has {count === 0 ? "found no damage" : counted(count, "finding")}. {omittedCount > 0 && omitted}
+      </p>
+      {findings.length > 0 && <Table label="Findings of the scrub" columns={columns} rows={findings} rowsAtFirst={5} />}
+    </>
+  );
+}
+
 export function ScrubPanel(): JSX.Element {
-  const { isRunning = false, checkedBytes = 0, totalBytes = 0 } = useCall("scrubShow", {}).data ?? {};
+  const { isRunning = false, checkedBytes = 0, totalBytes = 0, result } = useCall("scrubShow", {}).data ?? {};
   return (
     <LoadedPanel title="Scrub" aside={<ScrubAction isRunning={isRunning} />} answer={useStatus()}>
       {(status) => (
@@ -48,6 +68,7 @@ export function ScrubPanel(): JSX.Element {
             </div>
           )}
           <Scrub status={status} />
+          {result && <Result {...result} />}
         </>
       )}
     </LoadedPanel>
