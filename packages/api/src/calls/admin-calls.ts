@@ -155,7 +155,17 @@ export const adminCalls: AdminCalls = {
     audit: "scrub",
     event: (_, last) => (last === undefined ? "asked to scrub" : scrubFindings(last)),
   },
-  scrubShow: { role: "viewer", viewed: hasNoNames, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },
+  scrubShow: {
+    role: "viewer",
+    viewed: ({ result, ...rest }) => ({
+      ...rest,
+      result: result && { ...result, findings: [], omittedCount: result.omittedCount + result.findings.length },
+    }),
+    ...reading,
+    isPolled: true,
+    isInDashboard: true,
+    timeoutMs: quickMs,
+  },
   scrubStop: { role: "operator", isInDashboard: true, isRepeatable: true, audit: "stop scrub", event: () => "asked to stop the scrub" },
   fsck: {
     role: "operator",

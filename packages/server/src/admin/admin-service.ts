@@ -43,7 +43,7 @@ import { restoreSettings } from "./restored-settings.ts";
 import type { RestoredSettingsPorts } from "./restored-settings.ts";
 import { retentionCalls } from "./retention-calls.ts";
 import type { RetentionPorts } from "./retention-calls.ts";
-import { scrubRuns } from "./scrub-runs.ts";
+import type { ScrubRuns } from "./scrub-runs.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import type { SnapshotPorts } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
@@ -64,6 +64,7 @@ export interface AdminParts
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly policies: Policies;
   readonly lists: LongLists;
+  readonly scrubs: ScrubRuns;
   readonly waits: Waits;
   readonly spreading: SpreadingKeeper;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls; trend(): SpaceTrend };
@@ -86,7 +87,7 @@ export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${OtherTop
 function checkCalls(parts: AdminParts): Pick<ServingCalls, "scrub" | "scrubShow" | "scrubStop" | "fsck" | "fsckStop"> {
   const checks = new Exclusive("a check of the file system");
   return {
-    ...scrubRuns((request, { signal }): AsyncIterable<ScrubProgress> => {
+    ...parts.scrubs.calls((request, { signal }): AsyncIterable<ScrubProgress> => {
       const drive = request.driveId === "" ? null : memberNamed(parts.drives.members, request.driveId).index;
       return scrub(parts, request, drive, signal);
     }),
