@@ -35,7 +35,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   `),
   none: words(`
     nodeJoin trustChange keyFetch keyAssume report openDrive rotateKey convertContainer rebuild sum verify history traffic mountTraffic
-    ownBusyTimes notices
+    ownBusyTimes switchLight notices
   `),
 };
 
