@@ -5,6 +5,8 @@
  * a failure. A range that gets no slab is read at its turn, so a stopped program blocks nobody.
  */
 import type { FileHandle, FileSystem } from "@cfs/library";
+import { beginBatch } from "@cfs/library/streamed-batch";
+import type { StreamedBatch } from "@cfs/library/streamed-batch";
 import { failureOf } from "./call.ts";
 import type { Call, Failure } from "./call.ts";
 import { payloadBytesMax } from "./frame-format.ts";
@@ -49,14 +51,16 @@ async function boundsOf(handle: FileHandle, { start, end }: Range): Promise<{ re
   return { position: inFile(start), length: Math.max(0, inFile(end) - inFile(start)) };
 }
 
-async function readWhole(fs: FileSystem, range: Range, allocate: (sizeBytes: number) => Buffer): Promise<Buffer> {
+type Allocate = (sizeBytes: number) => Buffer;
+
+function readWhole(fs: FileSystem, batch: StreamedBatch, range: Range, allocate: Allocate): Promise<Buffer> {
   const { path, start, end } = range;
-  if (start >= 0 && end >= 0) {
-    const [outcome] = await fs.readFiles([{ path, position: start, length: Math.max(0, end - start) }], { allocate });
-    if (outcome?.status !== "fulfilled") throw outcome?.reason as Error;
-    return outcome.value;
-  }
-  await using handle = await fs.open(path);
+  if (start < 0 || end < 0) return readFromEnd(fs, range, allocate);
+  return batch.read({ path, position: start, length: Math.max(0, end - start) }, { allocate });
+}
+
+async function readFromEnd(fs: FileSystem, range: Range, allocate: Allocate): Promise<Buffer> {
+  await using handle = await fs.open(range.path);
   const bounds = await boundsOf(handle, range);
   const { buffer, bytesRead } = await handle.read(allocate(bounds.length), bounds);
   return buffer.subarray(0, bytesRead);
@@ -86,10 +90,11 @@ export class BatchReads {
 
   async cat(ranges: readonly Range[], call: Call): Promise<Reply["pieces"]> {
     const [reply, ahead] = [new Reply(call), [] as Promise<Fetched>[]];
+    using batch = beginBatch(call.fs);
     this.#callCount++;
     try {
       for (const range of ranges) {
-        ahead.push(this.#fetch(call.fs, range));
+        ahead.push(this.#fetch(call.fs, batch, range));
         while (ahead.length >= Math.max(rangesAheadMin, rangesAhead / this.#callCount)) await this.#sendFirst(ahead, reply, call);
       }
       while (ahead.length > 0) await this.#sendFirst(ahead, reply, call);
@@ -100,10 +105,10 @@ export class BatchReads {
     }
   }
 
-  async #fetch(fs: FileSystem, range: Range): Promise<Fetched> {
+  async #fetch(fs: FileSystem, batch: StreamedBatch, range: Range): Promise<Fetched> {
     const fetched: Fetched = { range, slab: null };
     try {
-      fetched.bytes = await readWhole(fs, range, (sizeBytes) => {
+      fetched.bytes = await readWhole(fs, batch, range, (sizeBytes) => {
         fetched.slab = this.#slabs.lend(sizeBytes);
         if (fetched.slab === null) throw noMemory;
         return fetched.slab;

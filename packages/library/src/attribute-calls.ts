@@ -5,7 +5,6 @@ import type { AttributeChange, Attributes, FileSystemStatistics } from "@cfs/vfs
 import type { NodeCalls, Path, StatFs } from "./api.ts";
 import { integerOf, modeOf, ownerChange, timesChange } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
-import type { PathWalk } from "./path-walk.ts";
 import { statsAs } from "./stats.ts";
 
 const capabilityName = "security.capability";
@@ -24,8 +23,8 @@ export async function changeAttributes(calls: Calls, ino: InodeNumber, change: A
 }
 
 /** A lookup may only estimate the allocated bytes. */
-export async function exactAttributes({ vfs }: Calls, walk: PathWalk, path: string, follows: boolean): Promise<Attributes> {
-  return (await vfs.getAttributes((await walk.find(path, follows)).attributes.ino, true)).attributes;
+export async function exactAttributes({ vfs }: Calls, { ino }: Attributes): Promise<Attributes> {
+  return (await vfs.getAttributes(ino, true)).attributes;
 }
 
 export function statFsOf({ blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree }: FileSystemStatistics): StatFs {
@@ -39,7 +38,7 @@ export function attributeCalls(calls: Calls): Pick<NodeCalls, AttributeCall> {
   const stat = (syscall: string, follows: boolean): NodeCalls["stat"] =>
     ((path: Path, options?: { bigint?: boolean }) =>
       calls.at(syscall, path, async (walk, bytes) =>
-        statsAs(await exactAttributes(calls, walk, bytes, follows), options),
+        statsAs(await exactAttributes(calls, (await walk.find(bytes, follows)).attributes), options),
       )) as NodeCalls["stat"];
   const change = (syscall: string, path: Path, follows: boolean, wanted: AttributeChange): Promise<void> =>
     calls.at(syscall, path, async (walk, bytes) => changeAttributes(calls, (await walk.find(bytes, follows)).attributes.ino, wanted));

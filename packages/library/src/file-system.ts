@@ -24,7 +24,7 @@ export function vfsCalls(calls: Calls): VfsCalls {
   };
 }
 
-/** For file-keys.ts. */
+/** For file-keys.ts and streamed-batch.ts. */
 export const callsOfFileSystems: WeakMap<FileSystem, Calls> = new WeakMap();
 
 export function fileSystemOf(connection: Connection): FileSystem {

@@ -24,9 +24,15 @@ export interface Found extends Place {
   readonly attributes: Attributes;
 }
 
+/** A directory that a walk has reached. */
+export interface Directory extends Pick<Place, "parent" | "way"> {
+  /** Symbolic links on the way there. */
+  readonly linkCount: number;
+}
+
 const linksMax = 40;
 const stickyAndOpen = 0o1002;
-const root = { parent: rootInode, way: [] } as const;
+export const rootDirectory: Directory = { parent: rootInode, way: [], linkCount: 0 };
 
 export function placeIn(parent: InodeNumber, name: Name): Place {
   return { parent, name, way: [], hasSlash: false };
@@ -70,14 +76,28 @@ export class PathWalk {
   /** The caller may search the parent of the result. */
   async place(path: string): Promise<Place> {
     this.#linkCount = 0;
-    const place = await this.#place(path, root);
+    const place = await this.#place(path, rootDirectory);
     if (place.name !== "") await this.#vfs.access(place.parent, constants.X_OK, this.#caller);
     return place;
   }
 
   async find(path: string, follows: boolean = true): Promise<Found> {
     this.#linkCount = 0;
-    return this.#resolve(await this.#place(path, root), follows, false);
+    return this.#resolve(await this.#place(path, rootDirectory), follows, false);
+  }
+
+  /** The rest of `find`, for the last name of a path. */
+  findIn({ parent, way, linkCount }: Directory, name: string, follows: boolean): Promise<Found> {
+    this.#linkCount = linkCount;
+    return this.#resolve({ parent, way, name: name as Name, hasSlash: false }, follows, false);
+  }
+
+  /** A step of `find`, for any other name. */
+  async enter(from: Directory, name: string): Promise<Directory> {
+    if (name === "") return from;
+    this.#linkCount = from.linkCount;
+    const { parent, way } = await this.#place(`${name}/.`, from);
+    return { parent, way, linkCount: this.#linkCount };
   }
 
   /** Null if the name is missing. It follows no link. */
@@ -115,7 +135,7 @@ export class PathWalk {
   }
 
   async #place(path: string, from: Pick<Place, "parent" | "way">): Promise<Place> {
-    let { parent, way } = path.startsWith("/") ? root : from;
+    let { parent, way } = path.startsWith("/") ? rootDirectory : from;
     const names = path.split("/").filter(Boolean) as Name[];
     const last = names.pop() ?? ("" as Name);
     for (const name of names) {
