@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ._client import Client
 from ._connection import Message, error_of, to_wire
+from ._heap import keep_for_next
 
 _PATHS_MAX = 4096
 # JSON needs up to six bytes for each of them.
@@ -48,8 +49,10 @@ def _read_batch(client: Client, ranges: Sequence[Range]) -> list[bytes | OSError
         begun = None
         return {"call": "cat", "ranges": ranges[len(results) :]}
 
+    batch_bytes = 0
     for pieces, data in client.stream(rest):
         offset = 0
+        batch_bytes += len(data)
         for piece in pieces:
             if isinstance(piece, dict):
                 results.append(error_of(piece, ranges[len(results)][0]))
@@ -65,5 +68,6 @@ def _read_batch(client: Client, ranges: Sequence[Range]) -> list[bytes | OSError
             if piece >= 0:
                 results.append(begun.getvalue())
                 begun = None
+    keep_for_next(batch_bytes)
     assert len(results) == len(ranges)
     return results
