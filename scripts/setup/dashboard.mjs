@@ -10,6 +10,7 @@ export async function buildDashboard() {
     "scripts/package/dashboard.ts",
     "scripts/package/served-manual.ts",
     "packages/api/src/problems.ts",
+    "packages/api/src/mount-states.ts",
     "packages/api/src/space-figures.ts",
   ].map((path) => join(root, path));
   const sources = ["packages/dashboard/src", "packages/core/src", "docs"].flatMap((path) => filesBelow(join(root, path), () => true));

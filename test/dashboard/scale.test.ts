@@ -1,4 +1,5 @@
 /** What the pages cost for a simulated cluster with a rack down, in counts. Needs Chromium. */
+import type { ClientListReply } from "@cfs/api";
 import { expect, test } from "vitest";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { whySkipped } from "../settings.ts";
@@ -28,7 +29,17 @@ test.skipIf(whySkipped("the dashboard") !== null)("the pages of a large cluster 
       .getByRole("group", { name: `Pages: ${list}` })
       .getByText("Next")
       .press("Enter");
-  for (const title of ["Overview", "Space", "Files", "Mounts", "Servers"]) await visit(title);
+  for (const title of ["Overview", "Space", "Files", "Mounts"]) await visit(title);
+  const turned = page.waitForResponse(
+    (reply) => reply.url().endsWith("/clientList") && /"after":"[^"]/.test(reply.request().postData() ?? ""),
+  );
+  await next("Mounts");
+  expect(((await (await turned).json()) as ClientListReply).clients).toHaveLength(10);
+  await expectText(page, "Who is connected", "11 to 20 of 200");
+  await page.getByRole("button", { name: "Evictions" }).press("Enter");
+  await expectText(page, "Caches on local disks", /\b196\s[^]*\b160\s+1 to 10 of 50/);
+
+  await visit("Servers");
   const cards = page.getByRole("article");
   expect((await cards.allInnerTexts()).map((text) => text.includes("down"))).toEqual(Array.from({ length: 24 }, (_, at) => at < 4));
   await next("Servers");

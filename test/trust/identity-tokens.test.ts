@@ -194,12 +194,12 @@ describe.skipIf(whyNot !== null)("a cluster with an issuer", () => {
     await expect(manager.snapshotDelete({ name: "k8s-other", below: "/" })).rejects.toThrow(/manages only/);
     await manager.snapshotDelete({ name: "k8s" });
     expect((await manager.treeDiscard({ path: "/k8s/a" })).path).toBe("/k8s/a");
-    const { clientId: client } = (await manager.clientList()).clients[0] as Client;
+    const { clientId: client } = (await manager.clientList({})).clients[0] as Client;
     await expect(manager.clientEvict({ client, onlyIfAway: false })).rejects.toThrow(/is connected/);
     const { pid, workerPid } = await statusOf(at("all"));
     for (const one of [pid, workerPid]) process.kill(one, "SIGKILL");
     await vi.waitFor(() => manager.clientEvict({ client }), { ...patiently, interval: 1_000 });
-    expect((await all.clientList()).clients).toEqual([]);
+    expect((await all.clientList({})).clients).toEqual([]);
     expect(await admin("token", "create", "--client", "--grant", "manage:/k8s", "--json")).toContain("manage:/k8s");
   });
 

@@ -14,7 +14,7 @@ import { newCommand } from "./command.ts";
 
 export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const [{ clients, waits }, certificates] = await withAdmin(server, ui, (admin) =>
-    Promise.all([admin.clientList(), unlessAlone(admin.enrolmentList().then((reply) => reply.enrolments))]),
+    Promise.all([admin.clientList({}), unlessAlone(admin.enrolmentList().then((reply) => reply.enrolments))]),
   );
   const tenants = await tenantsBehind(certificates, { server }, ui);
   ui.result({ clients, waits, certificates }, () => {

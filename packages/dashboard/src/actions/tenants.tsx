@@ -1,6 +1,7 @@
 /** Creates, limits and removes tenants. */
 import type { Tenant, TenantLimits } from "@cfs/api";
 import { counted, formatBytes, formatCount } from "@cfs/core/format";
+import { firstPage } from "@cfs/core/paging";
 import { limitReaders, problemOfLimits, settingNamed } from "@cfs/core/typed-changes";
 import type { JSX } from "preact";
 import { call } from "../api.ts";
@@ -104,10 +105,11 @@ function LimitsForm({ tenant: { name, limits: old } }: TenantProps): JSX.Element
 }
 
 function RemoveForm({ tenant: { id, name, path } }: TenantProps): JSX.Element {
-  const answer = usePreview("clientList", {});
+  const answer = usePreview("clientList", { tenantId: id, page: { ...firstPage, limit: namedMountsMax } });
   const machineCount = usePreview("tenantList", {}).data?.tenants.find((one) => one.id === id)?.machineCount;
   const keys = usePreview("keyList", {}).data?.keys.filter(({ tenant }) => tenant === name);
-  const mounts = answer.data?.clients.filter(({ tenantId }) => tenantId === id) ?? [];
+  const mounts = answer.data?.clients ?? [];
+  const mountCount = answer.data?.page?.matchCount ?? mounts.length;
   const effect = (): JSX.Element => (
     <>
       <p>
@@ -117,12 +119,12 @@ function RemoveForm({ tenant: { id, name, path } }: TenantProps): JSX.Element {
       <p>
         {mounts.length === 0
           ? "It has no mounts now."
-          : `${counted(mounts.length, "mount ends", "mounts end")} at once, and unsent changes are lost:`}
+          : `${counted(mountCount, "mount ends", "mounts end")} at once, and unsent changes are lost:`}
       </p>
       {mounts.length > 0 && (
         <p>
-          {mounts.slice(0, namedMountsMax).map(mountName).join(", ")}
-          {mounts.length > namedMountsMax && ", …"}
+          {mounts.map(mountName).join(", ")}
+          {mountCount > mounts.length && ", …"}
         </p>
       )}
     </>

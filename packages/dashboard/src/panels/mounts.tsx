@@ -1,55 +1,46 @@
 /** Who is connected, and who waits for whom. */
 import type { Client, ClientListReply, Wait } from "@cfs/api";
+import { mountStateOf } from "@cfs/api/mount-states";
 import { formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
-import { useCall } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
+import { useServedPage } from "../parts/paging.ts";
 import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { duration, mountName, shown } from "../text.ts";
 
-function stateOf({ isConnected, isSuspended, detours }: Client): JSX.Element {
-  if (isSuspended) return <Badge tone="warning">silent</Badge>;
-  if (!isConnected) return <Badge tone="warning">away</Badge>;
-  return detours.length === 0 ? <Badge tone="ok">connected</Badge> : <Badge tone="warning">by a detour</Badge>;
+/** Both panels share one call, until the visitor leaves the first page. */
+const polling = { everyMs: 3_000, limit: 10 };
+
+function stateOf(client: Client): JSX.Element {
+  const state = mountStateOf(client);
+  return <Badge tone={state === "connected" ? "ok" : "warning"}>{state}</Badge>;
 }
 
-const troubleOf = ({ isConnected, isSuspended, detours }: Client): number =>
-  isSuspended || !isConnected ? 2 : Math.min(1, detours.length);
-
 const mountColumns: readonly Column<Client>[] = [
-  { title: "Mount", kind: "name", cell: mountName, by: mountName },
-  { title: "State", cell: stateOf, by: troubleOf },
-  { title: "Since", kind: "number", cell: ({ connectedMs }) => duration(connectedMs), by: ({ connectedMs }) => connectedMs },
-  { title: "Leases", kind: "number", isMinor: true, cell: ({ leases }) => formatCount(leases), by: ({ leases }) => leases },
-  { title: "Release", isMinor: true, cell: ({ version }) => shown(version) || "?", by: ({ version }) => version },
+  { title: "Mount", order: "name", kind: "name", cell: mountName },
+  { title: "State", order: "-state", cell: stateOf },
+  { title: "Since", order: "-since", kind: "number", cell: ({ connectedMs }) => duration(connectedMs) },
+  { title: "Leases", order: "-leases", kind: "number", isMinor: true, cell: ({ leases }) => formatCount(leases) },
+  { title: "Release", order: "release", isMinor: true, cell: ({ version }) => shown(version) || "?" },
   { title: "From", isMinor: true, cell: ({ peer }) => shown(peer) },
   { title: "Client", isMinor: true, cell: ({ clientId }) => <code>{clientId.slice(0, 8)}</code> },
 ];
 
 export function MountsPanel(): JSX.Element {
+  const { answer, paging } = useServedPage("clientList", {}, polling);
+  const empty = <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />;
   return (
-    <LoadedPanel title="Who is connected" answer={useCall("clientList", {})}>
-      {({ clients }) =>
-        clients.length === 0 ? (
-          <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />
-        ) : (
-          <Table
-            label="Mounts"
-            columns={mountColumns}
-            rows={clients.toSorted((one, other) => troubleOf(other) - troubleOf(one))}
-            rowsAtFirst={10}
-          />
-        )
-      }
+    <LoadedPanel title="Who is connected" answer={answer}>
+      {({ clients }) => <Table label="Mounts" columns={mountColumns} rows={clients} paging={paging} empty={empty} />}
     </LoadedPanel>
   );
 }
 
-function waitColumns({ clients }: ClientListReply): Column<Wait>[] {
+function waitColumns({ waitClients }: ClientListReply): Column<Wait>[] {
   const nameOf = (id: string): string => {
-    const client = clients.find(({ clientId }) => clientId === id);
+    const client = waitClients.find(({ clientId }) => clientId === id);
     return client === undefined ? id.slice(0, 8) : mountName(client);
   };
   return [
@@ -62,7 +53,7 @@ function waitColumns({ clients }: ClientListReply): Column<Wait>[] {
 
 export function WaitsPanel(): JSX.Element {
   return (
-    <LoadedPanel title="Who waits for whom" answer={useCall("clientList", {})}>
+    <LoadedPanel title="Who waits for whom" answer={useServedPage("clientList", {}, polling).answer}>
       {(reply) =>
         reply.waits.length === 0 ? (
           <p class="unknown">No mount waits for a lock or a lease of another one.</p>

@@ -130,7 +130,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
     fileInfo: (request) => fileInfo(parts, request),
     clientList: async () => {
       const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);
-      return { clients: status.clients, waits };
+      return { clients: status.clients, waits, waitClients: [] };
     },
     clientEvict: async ({ client: named, onlyIfAway = false }) => {
       const client = clientNamed(status.clients, named);

@@ -443,6 +443,7 @@ export class NodeStatus {
       detours: (detours.get(session.certificate) ?? []).map(({ toNode, relayNode }) => ({ toNode, relayNode })),
       leases: summaries.reduce((sum, { leases }) => sum + (leases[session.clientId] ?? 0), 0),
       connectedMs: Math.floor(clock.monotonicMs() - sinceMs),
+      sinceUptimeMs: Math.max(0, Math.floor(sinceMs - this.#options.startedMs)),
     }));
   }
 

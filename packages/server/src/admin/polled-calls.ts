@@ -35,7 +35,7 @@ export function withSharedPolls<Calls extends Polled>(calls: Calls, parts: Polle
     },
     clientList: async (request, context) => {
       if (!isSharedPoll(engine, request.isPoll)) return calls.clientList(request, context);
-      return { waits: await recentWaits(), clients: status.clients };
+      return { waits: await recentWaits(), clients: status.clients, waitClients: [] };
     },
     workerList: async (request, context) => {
       if (!isSharedPoll(engine, request.isPoll)) return calls.workerList(request, context);

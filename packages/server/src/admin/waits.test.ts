@@ -118,7 +118,7 @@ test.each<[PeerIdentity["role"], PeerIdentity["grants"], string]>([
   ] as Wait[];
   const calls = withVisibleWaits<Pick<Handlers<AdminService>, "status" | "clientList">>({
     status: async () => ({ waits }) as unknown as StatusReply,
-    clientList: async () => ({ clients: [], waits }),
+    clientList: async () => ({ clients: [], waits, waitClients: [] }),
   });
   const context: CallContext = {
     signal: new AbortController().signal,

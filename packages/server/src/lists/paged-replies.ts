@@ -8,6 +8,7 @@ import type { AccessKey, AdminService, ClusterEvent, Gateway, PageInfo, Snapshot
 import { pageOf } from "@cfs/core/paging";
 import type { ListRules, PageQuery } from "@cfs/core/paging";
 import type { CallContext, Handlers } from "@cfs/rpc";
+import { mountPage } from "./mount-page.ts";
 
 const snapshots: ListRules<SnapshotInfo> = {
   textOf: ({ name, path, isScheduled }) => `${name} ${path} ${isScheduled ? "scheduled" : ""}`,
@@ -67,6 +68,7 @@ function paged<
 export function withPagedReplies(calls: Handlers<AdminService>): Handlers<AdminService> {
   return {
     ...calls,
+    clientList: async (request, context) => mountPage(await calls.clientList(request, context), request),
     snapshotList: paged(calls.snapshotList, "snapshots", snapshots),
     keyList: paged(calls.keyList, "keys", keys),
     tenantList: paged(calls.tenantList, "tenants", tenants),
