@@ -62,6 +62,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly cache?: CacheOptions | undefined;
   /** If the process dies, no later client sends its changes: its user repeats the command. */
   readonly isRepeatable?: boolean;
+  /** Names each session. Default: a random id. */
+  readonly newClientId?: (() => ClientId) | undefined;
   readonly settings?: CachedVfsSettings;
   readonly supervised?: Supervised | undefined;
 }
@@ -151,7 +153,7 @@ export async function connectVfs(
       logger,
       afterTurn: options.gathersSyncs === true ? setImmediate : undefined,
       give: (buffer) => memory.release(buffer),
-      newClientId: () => randomBytes(16).toString("hex") as ClientId,
+      newClientId: options.newClientId ?? (() => randomBytes(16).toString("hex") as ClientId),
       kept: keeping?.kept ?? null,
       ids,
       onConflict: (conflict) => conflicts.push(conflict),

@@ -99,7 +99,12 @@ export class Node {
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
     this.#scrubs = new ScrubRuns(clock);
-    this.#changers = new Changers(clock, () => this.#restores.entrance);
+    this.#changers = new Changers({
+      clock,
+      random: parts.random,
+      entrance: () => this.#restores.entrance,
+      endSession: async (session) => this.#serving.current?.engine.sessions.evict(session, "its process has ended", { isNews: false }),
+    });
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
@@ -431,6 +436,7 @@ export class Node {
     await this.notices.close();
     await this.#sites.close();
     await this.#restores.close();
+    await this.#changers.close();
     await this.#serving.current?.engine.sessions.farewell();
     if (this.#replicas.isOnlyVoter) return;
     await this.#serving.retire();

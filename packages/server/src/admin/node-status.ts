@@ -11,6 +11,7 @@ import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drive
 import type { Ports, Replicas, ScrubFigures } from "@cfs/engine";
 import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
+import { isChildSession } from "@cfs/session/server";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
@@ -190,7 +191,7 @@ export class NodeStatus {
       cacheWarnings: engine.keep.caches.warnings,
       discardWarnings: engine.discards.worker.warnings,
       heldBytes: this.snapshots.heldBytes,
-      silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
+      silentMounts: engine.sessions.sessions.filter(({ clientId, isSuspended }) => isSuspended && !isChildSession(clientId)),
       latencyWarnings: latencyWarnings(engine),
       quotaCounts: engine.quotas.counts,
       tenants: tenantFigures(engine),

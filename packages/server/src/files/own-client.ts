@@ -2,6 +2,7 @@
 import { connectGateway } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, defects, silentLogger, systemClock } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
 import { endWith } from "@cfs/core/child";
 import { clusterSecurity } from "@cfs/rpc";
 import type { Entrance } from "./restorer-protocol.ts";
@@ -16,7 +17,7 @@ export function endAtFirstDefect(): void {
 }
 
 /** It asks `entrance` for each connection, because the server renews its certificate. */
-export function connectOwnClient(name: string, entrance: () => Entrance): Promise<ConnectedVfs> {
+export function connectOwnClient(name: string, entrance: () => Entrance, newClientId?: () => ClientId): Promise<ConnectedVfs> {
   const { listen, clusterId } = entrance();
   return connectGateway(silentLogger, {
     server: { host: ["0.0.0.0", "::"].includes(listen.host) ? "127.0.0.1" : listen.host, port: listen.port },
@@ -27,6 +28,7 @@ export function connectOwnClient(name: string, entrance: () => Entrance): Promis
     },
     name,
     isRepeatable: true,
+    newClientId,
     settings: { atime: "noatime" },
   });
 }

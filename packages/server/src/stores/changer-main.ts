@@ -2,11 +2,11 @@
  * The process of one change to a volume or a bucket. It runs the code of `cfs volume` and of the S3
  * gateway as an ordinary client, so their rules and locks hold.
  *
- * Invariant: it ends with its server, and at its first defect.
+ * Invariant: it ends with its server, with its session, and at its first defect.
  */
 import type { ConnectedVfs } from "@cfs/client";
 import { callOn, CfsError, silentLogger, systemClock, systemRandom } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
 import { beginChild, callsOfParent } from "@cfs/core/child";
 import type { Volumes } from "@cfs/volumes";
 import { connectOwnClient, endAtFirstDefect, fail } from "../files/own-client.ts";
@@ -60,11 +60,25 @@ async function carryOut({ vfs, remote }: ConnectedVfs, order: Order): Promise<vo
   }
 }
 
+/** The server ends this session after the process. It would not know of a second one. */
+function onlySession(session: ClientId): () => ClientId {
+  let isUsed = false;
+  return () => {
+    if (isUsed) fail("it has lost its session");
+    isUsed = true;
+    return session;
+  };
+}
+
 const changer: ChangerCalls = {
-  async run(order) {
+  async run(order, session) {
     let entrance = await host.entrance();
     setInterval(() => void host.entrance().then((newer) => (entrance = newer), fail), beatEveryMs);
-    const connected = await connectOwnClient(`change of a ${"bucket" in order ? "bucket" : "volume"}`, () => entrance);
+    const connected = await connectOwnClient(
+      `change of a ${"bucket" in order ? "bucket" : "volume"}`,
+      () => entrance,
+      onlySession(session),
+    );
     try {
       await carryOut(connected, order);
     } finally {

@@ -1,9 +1,9 @@
 /** The calls between a server and the process that changes one volume or bucket for it. */
-import type { InodeNumber } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
 import type { BucketChange } from "@cfs/s3/admin";
 import type { Entrance } from "../files/restorer-protocol.ts";
 
-export const protocolVersion = 1;
+export const protocolVersion = 2;
 
 export type VolumeOrder = { readonly name: string } & (
   | { readonly verb: "create" | "resize"; readonly sizeBytes: number }
@@ -20,7 +20,7 @@ export type Order = {
 } & ({ readonly volume: VolumeOrder } | { readonly bucket: BucketChange });
 
 export interface ChangerCalls {
-  run(order: Order): Promise<void>;
+  run(order: Order, session: ClientId): Promise<void>;
 }
 
 export interface HostCalls {

@@ -10,6 +10,7 @@ import { graceText } from "../format/grace-text.ts";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
+import { isChildSession } from "./child-sessions.ts";
 import type { SessionLinkParts } from "./link-owner.ts";
 import type { Eviction } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";
@@ -245,7 +246,8 @@ export class Departures {
   evict(clientId: ClientId, why: string): void {
     const { host, mountpoint = "" } = this.#table.get(clientId)?.hello ?? {};
     if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
-    if (host !== undefined && !this.#ending.has(clientId)) this.#parts.onEvicted({ clientId, host, mountpoint, why });
+    if (host !== undefined && !this.#ending.has(clientId) && !isChildSession(clientId))
+      this.#parts.onEvicted({ clientId, host, mountpoint, why });
     this.end(clientId, why, "licences");
   }
 

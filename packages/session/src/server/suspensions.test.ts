@@ -1,8 +1,9 @@
-import { silentLogger } from "@cfs/core";
+import { silentLogger, systemRandom } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage, encodeClientMessage, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
+import { newChildSession } from "./child-sessions.ts";
 import type { Hello } from "./link-owner.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 
@@ -12,8 +13,9 @@ function received(clientId: ClientId, isRepeatable: boolean): Hello {
 }
 
 test("the session of a client whose users repeat their work ends after a minute, and that of a mount stays", async () => {
-  const [mount, gateway] = ["a".repeat(32) as ClientId, "b".repeat(32) as ClientId];
-  const away = [mount, gateway].map((clientId) => ({ clientId, hello: received(clientId, clientId === gateway) }));
+  // A new coordinator has had no hello of the child.
+  const [mount, gateway, child] = ["a".repeat(32) as ClientId, "b".repeat(32) as ClientId, newChildSession(systemRandom())];
+  const away = [mount, gateway, child].map((clientId) => ({ clientId, hello: received(clientId, clientId === gateway) }));
   const clock = new ManualClock();
   const suspension = { sinceSec: clock.wallTime().sec, host: "h", mountpoint: "/m", takenLocks: [] };
   const shards = { list: [{ state: { session: () => ({ suspension }) } }] } as never;
@@ -30,7 +32,7 @@ test("the session of a client whose users repeat their work ends after a minute,
   await suspensions.suspend(gateway, suspension);
   clock.advance(60_000);
   await suspensions.close();
-  expect(end.mock.calls).toEqual([[gateway, expect.stringContaining("no changes to bring")]]);
+  expect(end.mock.calls).toEqual([gateway, child].map((id) => [id, expect.stringContaining("no changes to bring") as string]));
 });
 
 test("beside a dark shard, a mount that cannot redo late changes is spared while it keeps asking", () => {

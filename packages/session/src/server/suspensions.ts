@@ -10,6 +10,7 @@ import { sessionVersionMin, sessionVersionWithDarkShards } from "../format/sessi
 import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
+import { isChildSession } from "./child-sessions.ts";
 import type { Hello } from "./link-owner.ts";
 import type { OtherServers, ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
@@ -136,7 +137,7 @@ export class Suspensions {
     }));
     for (const [rank, { clientId, hello, awayMs }] of all.toSorted((one, other) => one.awayMs - other.awayMs).entries()) {
       if (awayMs >= keepMs) end(clientId, `this client was away for ${formatDuration(awayMs / 1000)}, which is longer than --evict-after`);
-      else if (hello.isRepeatable === true && awayMs >= repeatableKeepMs)
+      else if ((hello.isRepeatable === true || isChildSession(clientId)) && awayMs >= repeatableKeepMs)
         end(clientId, `this client was away for ${formatDuration(awayMs / 1000)}, and has no changes to bring`);
       else if (rank >= suspendedMax) end(clientId, `more than ${suspendedMax} clients were away, and this one for the longest time`);
     }
