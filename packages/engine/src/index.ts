@@ -50,6 +50,7 @@ export { backgroundEntry } from "./io/rates.ts";
 export { mustFitTenantQuota } from "./features/snapshots/tenant-space.ts";
 export { trashBeyond } from "./features/trash/trash-excess.ts";
 export { isTopAt } from "./features/trees/tops.ts";
+export type { InodeFacts } from "./shards/views/views.ts";
 export { ViewTree } from "./shards/views/view-tree.ts";
 export { tableOf as treeTableOf } from "./shards/views/tree-table.ts";
 export { findDarkPaths } from "./shards/views/dark-paths.ts";

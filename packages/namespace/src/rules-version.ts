@@ -137,6 +137,8 @@ export const rulesWithHold: number = 11;
 export const rulesWithFlashVoters: number = 11;
 /** The first version in which all of six nodes vote in some shards. */
 export const rulesWithSixLeaders: number = 11;
+/** The first version in which all servers read many inodes of a view for one call. */
+export const rulesWithViewFacts: number = 11;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -215,6 +215,11 @@ export class KvState implements State, ContentState {
     return this.#records.inodes.get(ino);
   }
 
+  /** For a pass over many inodes, which must not push those of mounts out of the cache. */
+  peekInode(ino: InodeNumber): Inode | null {
+    return this.#isElsewhere(ino) ? this.inode(ino) : this.#records.inodes.peek(ino);
+  }
+
   parentOf(directory: InodeNumber): InodeNumber | 0 {
     return this.inode(directory)?.parent ?? 0;
   }

@@ -59,6 +59,14 @@ export class RecordCache<K, V> implements GenerationMember {
     return value;
   }
 
+  /** As `get`, but the cache stays as it is. */
+  peek(key: K): V | null {
+    const known = (this.#dirty?.has(key) === true ? this.#dirty : this.#young)?.get(key);
+    if (known !== undefined) return known;
+    const bytes = this.#kv.get(this.#kind.keyOf(key));
+    return bytes === null ? null : this.#kind.decode(bytes);
+  }
+
   #keep(key: K, value: V | null): void {
     this.#young ??= new Map();
     const before = this.#young.size;

@@ -3,14 +3,14 @@ import { discardsInode, isDraftName } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { matcherOf } from "@cfs/core/paging";
 import type { ListRules, PageQuery } from "@cfs/core/paging";
-import type { Port } from "@cfs/engine";
+import type { InodeFacts, Port } from "@cfs/engine";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { directoryBatches } from "../lists/directory-batches.ts";
 import type { LongList } from "../lists/long-lists.ts";
 import { spelled } from "./reach.ts";
 
 export interface ListedDirectory {
-  readonly views: Pick<Port<"views">, "list" | "inode">;
+  readonly views: Pick<Port<"views">, "list" | "facts">;
   readonly cut: number;
   readonly directory: Inode;
   readonly tenantId: string | null;
@@ -22,7 +22,7 @@ interface Row {
   readonly dirent: NamedDirent;
   readonly text: string;
   readonly isGone: boolean;
-  readonly inode: Inode | null;
+  readonly inode: InodeFacts | null;
 }
 
 /** Up to this size, a snapshot shows first what is gone. That takes a lookup for each name. */
@@ -48,8 +48,12 @@ export function directoryList({ views, cut, directory, tenantId, isGone }: Liste
   const fits = matcherOf(search);
   const needsInodes = order !== "" && !order.endsWith("name");
   const needsGone = order === "" && isGone !== null && directory.entryCount <= comparedNamesMax;
-  const complete = async (row: Row): Promise<Row> =>
-    needsGone ? { ...row, isGone: await isGone(row.dirent.name) } : { ...row, inode: await views.inode(cut, row.dirent.ino) };
+  const complete = async (rows: readonly Row[]): Promise<Row[]> => {
+    if (needsGone) return Promise.all(rows.map(async (row) => ({ ...row, isGone: await isGone(row.dirent.name) })));
+    const inos = rows.map(({ dirent }) => dirent.ino);
+    const facts = await views.facts(cut, inos);
+    return rows.map((row, at) => ({ ...row, inode: facts[at] ?? null }));
+  };
   return {
     id: `directory ${cut} ${directory.ino}`,
     tenantId,
@@ -57,7 +61,7 @@ export function directoryList({ views, cut, directory, tenantId, isGone }: Liste
     async *batches() {
       for await (const entries of directoryBatches(views, cut, directory.ino)) {
         const rows = entries.filter(isBrowsed).map((dirent): Row => ({ dirent, text: textOf(dirent.name), isGone: false, inode: null }));
-        const completed = needsInodes || needsGone ? await Promise.all(rows.filter(({ text }) => fits(text)).map(complete)) : rows;
+        const completed = needsInodes || needsGone ? await complete(rows.filter(({ text }) => fits(text))) : rows;
         yield { rows: completed, readCount: entries.length };
       }
     },

@@ -7,19 +7,27 @@
 import { hash } from "node:crypto";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, listDirectoryAt, live } from "@cfs/namespace";
+import { accessAclName, listDirectoryAt, live, rulesWithViewFacts, shardOf } from "@cfs/namespace";
 import type { DirectoryPage, Dirent, Inode, KvState, ReadableState, Snapshot } from "@cfs/namespace";
 import type { Shards } from "../shards.ts";
 import type { CallsOf } from "../team.ts";
 
 interface ViewCalls {
   viewInode(cut: number, ino: InodeNumber): Inode | null;
+  viewFacts(cut: number, inos: readonly InodeNumber[]): Promise<(InodeFacts | null)[]>;
   viewText(cut: number, ino: InodeNumber, name: string): string | null;
   viewDirent(cut: number, parent: InodeNumber, name: Name): Dirent | null;
   viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
   /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
   viewParents(cuts: readonly number[], directory: InodeNumber): (InodeNumber | 0)[];
   viewSteps(cuts: readonly number[], directory: InodeNumber, name: Name): (Step | null)[];
+}
+
+/** What a list of names is sorted by. */
+export type InodeFacts = Pick<Inode, "kind" | "sizeBytes" | "uid" | "mtimeSec" | "mtimeNsec">;
+
+function factsOf(inode: Inode | null): InodeFacts | null {
+  return inode && { kind: inode.kind, sizeBytes: inode.sizeBytes, uid: inode.uid, mtimeSec: inode.mtimeSec, mtimeNsec: inode.mtimeNsec };
 }
 
 /** From a directory to a subdirectory. */
@@ -42,12 +50,19 @@ function stepOf(view: ReadableState, directory: InodeNumber, name: Name): Step |
 const depthMax = 100_000;
 
 export class Views {
+  readonly #shards: Shards;
   readonly #callsOf: CallsOf<ViewCalls>;
 
   constructor(shards: Shards) {
     const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
+    this.#shards = shards;
     this.#callsOf = shards.offer<ViewCalls>({
       viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
+      viewFacts: async (cut, inos) => {
+        const read = (ino: InodeNumber, state: KvState): Inode | null => (cut === live ? state.peekInode(ino) : state.at(cut).inode(ino));
+        await Promise.all([...Map.groupBy(inos, stateOf)].map(async ([state, own]) => state.prefetch(own, read)));
+        return inos.map((ino) => factsOf(read(ino, stateOf(ino))));
+      },
       viewText: (cut, ino, name) => {
         const bytes = stateOf(ino).at(cut).xattr(ino, name);
         return bytes === null ? null : Buffer.from(bytes).toString();
@@ -69,6 +84,21 @@ export class Views {
 
   inode(cut: number, ino: InodeNumber): Promise<Inode | null> {
     return this.#callsOf.ofInode(ino).viewInode(cut, ino);
+  }
+
+  /** In the order of `inos`, with one call for each node. Older nodes need one for each inode. */
+  async facts(cut: number, inos: readonly InodeNumber[]): Promise<(InodeFacts | null)[]> {
+    const { team, count, map } = this.#shards;
+    const isKnownToAll = (map?.rulesVersion ?? 1) >= rulesWithViewFacts;
+    const nodes = inos.map((ino) => team.ownerOf(shardOf(ino, count)));
+    const ask = async ([node, own]: [number, InodeNumber[]]): Promise<[number, Iterator<InodeFacts | null, undefined>]> => {
+      const calls = this.#callsOf(node);
+      const isBatched = isKnownToAll || node === team.self;
+      const found = await (isBatched ? calls.viewFacts(cut, own) : Promise.all(own.map((ino) => calls.viewInode(cut, ino).then(factsOf))));
+      return [node, found.values()];
+    };
+    const answers = new Map(await Promise.all([...Map.groupBy(inos, (_, at) => nodes[at] ?? 0)].map(ask)));
+    return nodes.map((node) => answers.get(node)?.next().value ?? null);
   }
 
   /** An extended attribute, as UTF-8. It needs rules version 10. */
