@@ -36,13 +36,13 @@ const intervalMs = 1_000;
 const linkWaitMs = 5_000;
 const rateWindowMs = 5_000;
 
-function problemText({ code, text, details }: CfsError, where: string): string {
+function problemText({ code, text, details }: CfsError, where: string, lastResort?: string): string {
   const cures: Partial<Record<string, string>> = {
     NO_SPACE: "free some space or add a drive",
     QUOTA: "raise the quota or delete files",
     NOT_PERMITTED: "other files go on, and this change arrives when the lock or the flag ends",
   };
-  const next = details["next"] ?? cures[code];
+  const next = details["next"] ?? cures[code] ?? lastResort;
   return `${where}: ${code}: ${text}${next === undefined ? "" : `; ${next}`}`;
 }
 
@@ -239,7 +239,8 @@ export class SharedDirectory {
     if (!link.isUp) return link.isNew ? { state: "starting", problem: "" } : { state: "disconnected", problem: link.problem };
     const lasts = (one: CfsError | null): one is CfsError => one !== null && one.code !== "UNREACHABLE" && one.code !== "AGAIN";
     if (lasts(problem)) return { state: "stuck", problem: problemText(problem, "on this site") };
-    if (lasts(peerProblem)) return { state: "stuck", problem: problemText(peerProblem, "on the other site") };
+    if (lasts(peerProblem))
+      return { state: "stuck", problem: problemText(peerProblem, "on the other site", "see there: cfs admin site status") };
     return { state: isInSync ? "synced" : "syncing", problem: "" };
   }
 

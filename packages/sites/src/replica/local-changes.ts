@@ -11,11 +11,13 @@ import type { Site } from "./site.ts";
 const versionsMax = 1_024;
 const weighedMax = 2_000;
 
-/** The first changes inside. Null if there is none. */
+/** The first changes inside, or of the name of the directory itself. Null if there is none. */
 export async function localChanges({ ports, store, conflicts }: Site, base: SharedTree): Promise<ChangedRecord[] | null> {
   const isInside = async (ino: InodeNumber): Promise<boolean> => (await base.directory(ino)) !== null;
   const counts = async (record: ChangedRecord): Promise<boolean> => {
     if (record.kind === "inode") return (await store.isPaired(record.ino)) && (await base.placeOf(await base.inode(record.ino))) !== null;
+    // The name of the shared directory is outside, and an empty one leaves no other trace.
+    if (record.older?.ino === base.root) return true;
     return record.parent === conflicts.ino ? isConflictId(record.name) : !base.isHidden(record) && isInside(record.parent);
   };
   const found: ChangedRecord[] = [];

@@ -30,16 +30,17 @@ export class Successor {
   /** Throws why the pair cannot go on yet. */
   async find({ ports, settings, store }: Site): Promise<InodeNumber> {
     const ino = await ports.cluster.successor();
-    if (ino === null) removed("the shared directory has been removed", "restore it from a snapshot");
-    const [now, cut] = [new SharedTree(ports, ino, live), store.cursor.base || store.cursor.complete];
-    const { uid, entryCount } = await ports.vfs.liveTree.existing(ino);
+    const cut = store.cursor.base || store.cursor.complete;
     const former = cut === 0 ? null : await new SharedTree(ports, settings.root, cut).inode(settings.root);
+    const wasEmpty = former?.entryCount === 0;
+    if (ino === null) removed("the shared directory has been removed", wasEmpty ? "make it again" : "restore it from a snapshot");
+    const { uid, entryCount } = await ports.vfs.liveTree.existing(ino);
     // Else whoever may write to the directory above could get all files of the other site.
     if (uid !== 0 && uid !== former?.uid)
       removed("the shared directory was replaced by one of another user", "give that to root or to the former owner");
-    if (entryCount === 0 && settings.role === "source")
+    if (entryCount === 0 && settings.role === "source" && !wasEmpty)
       removed("the shared directory was replaced by an empty one, which would empty the copy", "restore its files");
-    await this.#mustBeCalm(now, ports.clock.monotonicMs(), settings.intervalMs);
+    await this.#mustBeCalm(new SharedTree(ports, ino, live), ports.clock.monotonicMs(), settings.intervalMs);
     return ino;
   }
 

@@ -321,6 +321,24 @@ test.each(ways)("%s: the pair goes on with a restored directory, and loses no ne
   expect(await bed.listed(b)).toEqual(isKept ? ["one-way /newer theirs 2"] : []);
 });
 
+test.each([
+  ["both ways", "a"],
+  ["one way", "a"],
+  ["one way", "b"],
+] as const)("%s: the pair says that the empty directory of site %s is gone, and goes on with a new one", async (way, name) => {
+  const bed = await paired(way);
+  const [site, other] = name === "a" ? [bed.a, bed.b] : [bed.b, bed.a];
+  await bed.on(site, (shell) => shell.remove("p"));
+  await bed.pass(15);
+  expect([statusOf(site).isInSync, statusOf(other).isInSync]).toEqual([false, false]);
+  expect(statusOf(site).problem?.details["next"]).toMatch(/^make it again, or end the pair/);
+  expect(statusOf(other).peerProblem?.message).toContain("has been removed");
+  await bed.on(site, (shell) => shell.mkdir("p"));
+  await bed.until(() => statusOf(site).isInSync && statusOf(other).isInSync, "the new directory");
+  await bed.change(bed.a, script("write new 1"));
+  expect(await bed.files()).toEqual({ "p/new": "1" });
+});
+
 test.each(ways)("%s: a cache keeps its files when the other site removes its directory", async (way) => {
   const bed = await paired(way, "mkdir kv");
   const { a, b } = bed;
