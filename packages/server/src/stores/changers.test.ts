@@ -39,13 +39,23 @@ async function withServer(home: string, work: (admin: UnaryClient, address: Addr
 }
 
 /** The server runs in this process, so the change cannot end between two looks. */
-async function killChange(admin: UnaryClient): Promise<void> {
-  const [accepts, calls] = [vi.spyOn(SessionServer.prototype, "accept"), vi.spyOn(Child.prototype, "calls", "get")];
+async function interruptChange(admin: UnaryClient, interrupt: (sessions: SessionServer) => unknown): Promise<void> {
+  const accepts = vi.spyOn(SessionServer.prototype, "accept");
+  const sessions = (): SessionServer => accepts.mock.contexts[0] as SessionServer;
   const change = admin.call(adminService.volumeChange, volume, patiently);
-  while (((accepts.mock.contexts[0] as SessionServer | undefined)?.count ?? 0) === 0) await Promise.race([change, setImmediate()]);
-  (calls.mock.contexts.at(-1) as Child<object>).kill("a test has killed it");
-  await expect(change).rejects.toMatchObject({ code: "INTERRUPTED" });
+  while (accepts.mock.calls.length === 0 || sessions().count === 0) await Promise.race([change, setImmediate()]);
+  await Promise.all([expect(change).rejects.toMatchObject({ code: "INTERRUPTED" }), interrupt(sessions())]);
 }
+
+function killChange(admin: UnaryClient): Promise<void> {
+  const calls = vi.spyOn(Child.prototype, "calls", "get");
+  return interruptChange(admin, () => (calls.mock.contexts.at(-1) as Child<object>).kill("a test has killed it"));
+}
+
+test("a change that loses its session ends", () =>
+  withServer(newHome(), (admin) =>
+    interruptChange(admin, (server) => Promise.all(server.sessions.map(({ clientId }) => server.evict(clientId, "a test has evicted it")))),
+  ));
 
 test("the session of a killed change ends with it, and the change can be repeated", () =>
   withServer(newHome(), async (admin) => {
