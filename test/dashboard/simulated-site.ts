@@ -18,6 +18,7 @@ import {
   ownCalls,
   readPageFiles,
   RestoreHost,
+  ScrubRuns,
   SignIns,
   Waits,
   withPagedReplies,
@@ -107,7 +108,7 @@ async function adminCallsOn({ servers }: SimCluster, engine: OpenEngine, clock: 
   const insight = new NodeInsight({ ...parts, figures: engine.figures, drives: () => [{ path: "/dev/null", driveId: "" }] } as never);
   for (let at = 0; at < 1_000; at++) insight.chronicle.record({ kind: `kind-${at % 50}`, level: "note", text: `event number ${at}` });
   const restores = new RestoreHost(parts as never, () => ({ host: "127.0.0.1", port: 0 }));
-  const { admin } = await openService({ ...parts, insight, restores, engine } as never, { startedMs: 0 });
+  const { admin } = await openService({ ...parts, insight, restores, scrubs: new ScrubRuns(clock), engine } as never, { startedMs: 0 });
   await admin?.status.askNodes();
   return withPagedReplies({ ...admin?.calls, ...insight.ownCalls, ...ownCalls({ ...view, onShutdown: nothing }) } as never);
 }

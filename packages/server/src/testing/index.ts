@@ -8,5 +8,6 @@ export { DashboardSite } from "../dashboard/site.ts";
 export { RestoreHost } from "../files/restore-host.ts";
 export { HttpServer } from "../http/http-server.ts";
 export { NodeInsight } from "../insight/node-insight.ts";
+export { ScrubRuns } from "../admin/scrub-runs.ts";
 export { withPagedReplies } from "../lists/paged-replies.ts";
 export { openService } from "../service.ts";
