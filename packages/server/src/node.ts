@@ -99,12 +99,7 @@ export class Node {
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
     this.#scrubs = new ScrubRuns(clock);
-    this.#changers = new Changers({
-      clock,
-      random: parts.random,
-      entrance: () => this.#restores.entrance,
-      endSession: async (session) => this.#serving.current?.engine.sessions.evict(session, "its process has ended", { isNews: false }),
-    });
+    this.#changers = this.#openChangers();
     own.containers.classOf = (driveId) => replicas.map?.drives.find(({ id }) => id === driveId)?.driveClass;
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
@@ -214,6 +209,15 @@ export class Node {
       lostMajority: () => this.#lostMajority,
       coordinator: () => this.#serving.current?.admin?.status ?? null,
       sessions: () => this.#serving.current?.engine.sessions ?? null,
+    });
+  }
+
+  #openChangers(): Changers {
+    return new Changers({
+      clock: this.#parts.clock,
+      random: this.#parts.random,
+      entrance: () => this.#restores.entrance,
+      endSession: async (session) => this.#serving.current?.engine.sessions.evict(session, "its process has ended", { isNews: false }),
     });
   }
 

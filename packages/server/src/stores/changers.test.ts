@@ -53,9 +53,12 @@ function killChange(admin: UnaryClient): Promise<void> {
 }
 
 test("a change that loses its session ends", () =>
-  withServer(newHome(), (admin) =>
-    interruptChange(admin, (server) => Promise.all(server.sessions.map(({ clientId }) => server.evict(clientId, "a test has evicted it")))),
-  ));
+  withServer(newHome(), async (admin) => {
+    await interruptChange(admin, (server) =>
+      Promise.all(server.sessions.map(({ clientId }) => server.evict(clientId, "a test has evicted it"))),
+    );
+    expect((await admin.call(adminService.clientList, {}, patiently)).clients).toEqual([]);
+  }));
 
 test("the session of a killed change ends with it, and the change can be repeated", () =>
   withServer(newHome(), async (admin) => {
