@@ -5,6 +5,8 @@ import io
 import os
 import pickle
 import random
+import subprocess
+import sys
 
 import fsspec
 import pytest
@@ -25,6 +27,33 @@ def test_batches_give_what_slices_give(fs, other, top):
     assert other.cat_ranges(*zip(*ranges, strict=True)) == [files[path][start:end] for path, start, end in ranges]
     path = f"{top}/97"
     assert b"".join(fs.cat_ranges([path] * 5000, range(5000), range(1, 5001))) == files[path]
+
+
+def test_small_ranges_of_several_parts_stay_whole(fs, other, top):
+    data = os.urandom(2 * MIB)
+    fs.pipe({f"{top}/large": data, f"{top}/sparse": b"head"})
+    with fs.open(f"{top}/sparse", "r+b") as file:
+        file.truncate(100_000)
+    # The cache has a block for each MiB. There are more ranges than the agent may borrow.
+    ranges = [(f"{top}/large", MIB - count, MIB + 60_000) for count in range(1, 200)] + [(f"{top}/sparse", 1, None)]
+    wanted = [data[start:end] for _, start, end in ranges[:-1]] + [b"ead".ljust(99_999, b"\0")]
+    for _ in range(2):
+        assert other.cat_ranges(*zip(*ranges, strict=True)) == wanted
+
+
+def test_a_batch_uses_the_pages_of_the_last_one(server, fs, top):
+    fs.pipe(f"{top}/a", os.urandom(100_000))
+    # In this process, pandas has already changed how glibc treats freed memory.
+    program = f"""
+import fsspec, resource
+fs = fsspec.filesystem("cfs", server={server.address!r})
+for _ in range(4):
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+    fs.cat_ranges(["{top}/a"] * 200, None, None)
+print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
+"""
+    page_count = 200 * 100_000 // 4096
+    assert int(subprocess.check_output([sys.executable, "-c", program])) < page_count / 10
 
 
 def test_a_failure_touches_only_its_item(fs, top):

@@ -6,7 +6,7 @@
  */
 import type { FileHandle, FileSystem } from "@cfs/library";
 import { beginBatch } from "@cfs/library/streamed-batch";
-import type { StreamedBatch } from "@cfs/library/streamed-batch";
+import type { ReadResult, StreamedBatch } from "@cfs/library/streamed-batch";
 import { failureOf } from "./call.ts";
 import type { Call, Failure } from "./call.ts";
 import { payloadBytesMax } from "./frame-format.ts";
@@ -16,6 +16,8 @@ import type { Slabs } from "./slabs.ts";
 
 /** For all callers together, and the least for each. */
 const [rangesAhead, rangesAheadMin] = [64, 4];
+/** So many small ranges stay in the memory that has received them. A disk cache lends as many. */
+const [borrowedMax, borrowedBytesMax] = [64, 128 << 10];
 const noMemory = new Error("the range is read at its turn");
 
 class Reply {
@@ -51,19 +53,23 @@ async function boundsOf(handle: FileHandle, { start, end }: Range): Promise<{ re
   return { position: inFile(start), length: Math.max(0, inFile(end) - inFile(start)) };
 }
 
-type Allocate = (sizeBytes: number) => Buffer;
-
-function readWhole(fs: FileSystem, batch: StreamedBatch, range: Range, allocate: Allocate): Promise<Buffer> {
-  const { path, start, end } = range;
-  if (start < 0 || end < 0) return readFromEnd(fs, range, allocate);
-  return batch.read({ path, position: start, length: Math.max(0, end - start) }, { allocate });
-}
-
-async function readFromEnd(fs: FileSystem, range: Range, allocate: Allocate): Promise<Buffer> {
+async function readFromEnd(fs: FileSystem, range: Range, allocate: (sizeBytes: number) => Buffer): Promise<ReadResult> {
   await using handle = await fs.open(range.path);
   const bounds = await boundsOf(handle, range);
   const { buffer, bytesRead } = await handle.read(allocate(bounds.length), bounds);
-  return buffer.subarray(0, bytesRead);
+  return { lengthBytes: bytesRead, parts: [buffer.subarray(0, bytesRead)], release: () => undefined };
+}
+
+/** Fills the target, or copies all that the parts have behind the offset. */
+function copyParts(parts: readonly Uint8Array[], target: Buffer, offset: number): number {
+  let [count, skipBytes] = [0, offset];
+  for (const part of parts) {
+    const taken = part.subarray(skipBytes, skipBytes + target.length - count);
+    target.set(taken, count);
+    count += taken.length;
+    skipBytes = Math.max(0, skipBytes - part.length);
+  }
+  return count;
 }
 
 async function readInTurn(fs: FileSystem, slabs: Slabs, range: Range, reply: Reply): Promise<void> {
@@ -76,13 +82,15 @@ async function readInTurn(fs: FileSystem, slabs: Slabs, range: Range, reply: Rep
 interface Fetched {
   readonly range: Range;
   slab: Buffer | null;
-  bytes?: Buffer;
+  isBorrowed: boolean;
+  result?: ReadResult;
   reason?: unknown;
 }
 
 export class BatchReads {
   readonly #slabs: Slabs;
   #callCount = 0;
+  #borrowedCount = 0;
 
   constructor(slabs: Slabs) {
     this.#slabs = slabs;
@@ -101,36 +109,54 @@ export class BatchReads {
       return reply.pieces;
     } finally {
       this.#callCount--;
-      for (const fetched of await Promise.all(ahead)) this.#slabs.takeBack(fetched.slab);
+      for (const fetched of await Promise.all(ahead)) this.#release(fetched);
     }
   }
 
   async #fetch(fs: FileSystem, batch: StreamedBatch, range: Range): Promise<Fetched> {
-    const fetched: Fetched = { range, slab: null };
+    const fetched: Fetched = { range, slab: null, isBorrowed: false };
+    const { path, start, end } = range;
     try {
-      fetched.bytes = await readWhole(fs, batch, range, (sizeBytes) => {
-        fetched.slab = this.#slabs.lend(sizeBytes);
-        if (fetched.slab === null) throw noMemory;
-        return fetched.slab;
-      });
+      fetched.result = await (start < 0 || end < 0
+        ? readFromEnd(fs, range, (sizeBytes) => this.#slabFor(fetched, sizeBytes))
+        : batch.read({ path, position: start, length: Math.max(0, end - start) }, (sizeBytes) => this.#memoryFor(fetched, sizeBytes)));
     } catch (reason) {
       fetched.reason = reason;
     }
     return fetched;
   }
 
+  #memoryFor(fetched: Fetched, sizeBytes: number): Buffer | null {
+    if (sizeBytes > borrowedBytesMax || this.#borrowedCount === borrowedMax) return this.#slabFor(fetched, sizeBytes);
+    this.#borrowedCount++;
+    fetched.isBorrowed = true;
+    return null;
+  }
+
+  #slabFor(fetched: Fetched, sizeBytes: number): Buffer {
+    fetched.slab = this.#slabs.lend(sizeBytes);
+    if (fetched.slab === null) throw noMemory;
+    return fetched.slab;
+  }
+
+  #release({ result, slab, isBorrowed }: Fetched): void {
+    result?.release();
+    this.#slabs.takeBack(slab);
+    if (isBorrowed) this.#borrowedCount--;
+  }
+
   async #sendFirst(ahead: Promise<Fetched>[], reply: Reply, { fs, channel }: Call): Promise<void> {
     const fetched = (await ahead.shift()) as Fetched;
-    const { range, bytes, reason } = fetched;
+    const { range, result, reason } = fetched;
     try {
-      if (bytes !== undefined) await reply.add(bytes.length, (target, offset) => bytes.copy(target, 0, offset));
+      if (result !== undefined) await reply.add(result.lengthBytes, (target, offset) => copyParts(result.parts, target, offset));
       else if (reason === noMemory) await readInTurn(fs, this.#slabs, range, reply);
       else throw reason;
     } catch (failure) {
       channel.signal.throwIfAborted();
       reply.pieces.push(failureOf(failure));
     } finally {
-      this.#slabs.takeBack(fetched.slab);
+      this.#release(fetched);
     }
   }
 }

@@ -7,6 +7,7 @@ import { exactAttributes } from "./attribute-calls.ts";
 import type { Calls } from "./calls.ts";
 import { KnownDirectories } from "./known-directories.ts";
 import { bufferFor, openFound } from "./open-file.ts";
+import type { OpenFile } from "./open-file.ts";
 import type { Found, PathWalk } from "./path-walk.ts";
 import { statsOf } from "./stats.ts";
 
@@ -19,10 +20,18 @@ export class Batch implements Disposable {
     this.#directories = new KnownDirectories(calls.vfs, calls.caller);
   }
 
-  async read(range: FileRange, index: number, { allocate, signal }: ReadFilesOptions): Promise<Buffer> {
+  read(range: FileRange, index: number, { allocate, signal }: ReadFilesOptions): Promise<Buffer> {
+    const given = range.buffer === undefined ? null : viewOf(range.buffer, 0, range.length);
+    return this.withFile(range, async (file, position, length) => {
+      const into = given ?? (allocate === undefined ? bufferFor(length) : viewOf(await allocate(length, index), 0, length));
+      return into.subarray(0, await file.read(into, position, signal));
+    });
+  }
+
+  /** `work` gets the part of the range that the file has. */
+  async withFile<Result>(range: FileRange, work: (file: OpenFile, position: number, length: number) => Awaitable<Result>): Promise<Result> {
     const position = integerOf("position", range.position ?? 0);
     const lengthMax = integerOf("length", range.length ?? Number.MAX_SAFE_INTEGER);
-    let into = range.buffer === undefined ? null : viewOf(range.buffer, 0, range.length);
     let sizeBytes = 0;
     const file = await this.#at(range.path, true, (walk, { attributes }) => {
       sizeBytes = attributes.sizeBytes;
@@ -30,11 +39,8 @@ export class Batch implements Disposable {
     });
     try {
       file.mustBeReadable();
-      if (into === null) {
-        const length = Math.max(0, Math.min(lengthMax, sizeBytes - position));
-        into = allocate === undefined ? bufferFor(length) : viewOf(await allocate(length, index), 0, length);
-      }
-      return into.subarray(0, await file.read(into, position, signal));
+      await this.#calls.pace();
+      return await work(file, position, Math.max(0, Math.min(lengthMax, sizeBytes - position)));
     } finally {
       await file.close();
     }

@@ -4,9 +4,9 @@
  * Invariant: when a read has returned or failed, nothing writes to its buffer any more.
  */
 import { constants } from "node:fs";
-import { CfsError, inParallel } from "@cfs/core";
+import { assert, CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { Attributes } from "@cfs/vfs";
+import type { Attributes, Awaitable, ReadResult } from "@cfs/vfs";
 import { dropCapability } from "./attribute-calls.ts";
 import type { Calls } from "./calls.ts";
 import { checkAborted, hasCode } from "./node-errors.ts";
@@ -115,13 +115,15 @@ export class OpenFile {
     return end;
   }
 
+  /** One piece, in the memory of the `Vfs`. The caller has paced itself. */
+  borrow(lengthBytes: number, position: number): Awaitable<ReadResult> {
+    assert(lengthBytes <= pieceBytes, "a Vfs reads one piece at a time");
+    return this.#calls.vfs.read(this.handle, position, lengthBytes, { isInterrupted: false, onInterrupt: null, isDirect: true });
+  }
+
   async #readPiece(into: Uint8Array, position: number): Promise<number> {
     await this.#calls.pace();
-    const result = await this.#calls.vfs.read(this.handle, position, into.length, {
-      isInterrupted: false,
-      onInterrupt: null,
-      isDirect: true,
-    });
+    const result = await this.borrow(into.length, position);
     try {
       let count = 0;
       for (const part of result.parts) {

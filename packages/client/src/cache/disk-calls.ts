@@ -67,7 +67,7 @@ export class DiskCalls {
   constructor(clock: Clock, options: CacheOptions) {
     this.#clock = clock;
     this.#lanes = {
-      small: this.#addLane(48, smallReadBytes + tagPagesBytes),
+      small: this.#addLane(80, smallReadBytes + tagPagesBytes),
       large: this.#addLane(24, namedBlockBytes + tagPagesBytes),
       write: this.#addLane(8, namedBlockBytes + tagPagesBytes),
       query: this.#addLane(8, 0),

@@ -17,7 +17,7 @@ const sizeBytesMin = 16 * 2 ** 20;
 const sizeBytesMax = 100 * 2 ** 40;
 const blocksInQuery = 16;
 /** Beyond these, a hit is copied. So a reader that keeps its results cannot take all buffers. */
-const lentMax = { small: 32, large: 16 } as const;
+const lentMax = { small: 64, large: 16 } as const;
 const troubleCheckMs = 2000;
 const closeStepMs = 5;
 const closeStepsMax = 100;
