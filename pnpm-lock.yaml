@@ -240,6 +240,9 @@ importers:
       '@cfs/csi':
         specifier: workspace:*
         version: link:../csi
+      '@cfs/disks':
+        specifier: workspace:*
+        version: link:../disks
       '@cfs/library':
         specifier: workspace:*
         version: link:../library
@@ -430,6 +433,15 @@ importers:
         specifier: 3.1.7
         version: 3.1.7
 
+  packages/disks:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+
   packages/drives:
     dependencies:
       '@cfs/api':
@@ -438,6 +450,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/disks':
+        specifier: workspace:*
+        version: link:../disks
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -761,6 +776,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/disks':
+        specifier: workspace:*
+        version: link:../disks
       '@cfs/drives':
         specifier: workspace:*
         version: link:../drives
@@ -911,6 +929,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/disks':
+        specifier: workspace:*
+        version: link:../disks
       '@cfs/drives':
         specifier: workspace:*
         version: link:../drives

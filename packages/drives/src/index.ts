@@ -1,7 +1,6 @@
 /** The drives of this node and of the others: their health, their space, and access to them. */
 export { DiskRegistry } from "./disks/disk-registry.ts";
 export { OwnDisks } from "./disks/own-disks.ts";
-export { disksRoot } from "./disks/sysfs.ts";
 export { blankDrive, driveName, memberNamed, nameOfMember, takesData } from "./local/drive-record.ts";
 export type { Member, NamedMember } from "./local/drive-record.ts";
 export { readRegistry, writeRegistry } from "./local/drive-registry.ts";

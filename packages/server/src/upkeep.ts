@@ -5,7 +5,8 @@
 import { maintenanceService } from "@cfs/api";
 import type { MaintenanceService } from "@cfs/api";
 import type { CfsError } from "@cfs/core";
-import { disksRoot, DriveSet, NodeCalls, OwnDisks, OwnEncryption, OwnReport } from "@cfs/drives";
+import { disksRoot } from "@cfs/disks";
+import { DriveSet, NodeCalls, OwnDisks, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { DriveVerifier, Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";

@@ -8,7 +8,7 @@ export { cacheFlagsOf } from "./cluster/cluster.ts";
 export type { ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";
 export type { NodeClusterOptions } from "./cluster/node-cluster.ts";
-export { FakeDisks } from "@cfs/drives/fake-disks";
+export { FakeDisks } from "@cfs/disks/testing";
 export { Guest, whyNoGuests } from "./cluster/guest.ts";
 export { Janitor, testbedVariable } from "./cluster/janitor.ts";
 export { Kdc, whyNoKdc } from "./cluster/kdc.ts";

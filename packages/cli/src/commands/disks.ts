@@ -1,6 +1,6 @@
 /** `cfs disks`: the two jobs on disks that need root. systemd runs them beside the servers. */
 import { CfsError, counted, systemClock } from "@cfs/core";
-import { collectHealth, disksRoot, serveLightRequests } from "@cfs/server/disks";
+import { collectHealth, disksRoot, serveLightRequests } from "@cfs/disks";
 import type { Command } from "commander";
 import { printDisks } from "../admin/disk-tables.ts";
 import { fromNodeError } from "../node-error.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import type { Disk } from "@cfs/api";
 import { diskName, figureTexts, isFailing, staleHealthMs } from "@cfs/api/disk-texts";
 import { formatDuration } from "@cfs/core";
-import { disksOf, disksRoot, findSmartctl, hasSmart, mountOf, readReadings, withReading } from "@cfs/server/disks";
+import { disksOf, disksRoot, findSmartctl, hasSmart, mountOf, readReadings, withReading } from "@cfs/disks";
 import { type Finding, fine, warning } from "./finding.ts";
 
 export interface DiskFacts {

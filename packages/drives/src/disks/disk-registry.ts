@@ -7,14 +7,9 @@
 import type { Disk, NodeDisks } from "@cfs/api";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { decodeNodeDisks, encodeNodeDisks, textOf, withoutFigures } from "@cfs/disks";
+import type { DrivePlace } from "@cfs/disks";
 import { writePrivate } from "../local/private-file.ts";
-import { decodeNodeDisks, encodeNodeDisks } from "./disk-records.ts";
-import { textOf } from "./sysfs.ts";
-
-export interface DrivePlace {
-  readonly driveId: string;
-  readonly path: string;
-}
 
 export interface DiskRegistryParts {
   readonly self: number;
@@ -34,10 +29,6 @@ const retryMs = 60_000;
 /** The drive may have been unmounted, or another one mounted in its place. */
 export async function isInPlace({ driveId, path }: DrivePlace): Promise<boolean> {
   return (await textOf(`${path}/identity.json`)).includes(driveId);
-}
-
-function withoutFigures(record: NodeDisks | undefined): string {
-  return JSON.stringify(record?.drives.map(({ driveId, disks }) => [driveId, disks.map((one) => [one.serial, one.health?.failure])]) ?? []);
 }
 
 export class DiskRegistry {

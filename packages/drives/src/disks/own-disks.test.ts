@@ -1,11 +1,10 @@
 import { readdirSync, rmSync } from "node:fs";
 import { silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
+import { keptMs, serveLightRequests } from "@cfs/disks";
+import { FakeDisks } from "@cfs/disks/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { FakeDisks } from "../testing/fake-disks.ts";
-import { keptMs } from "./last-known.ts";
 import { OwnDisks } from "./own-disks.ts";
-import { serveLightRequests } from "./slot-lights.ts";
 
 /** The drive "one" lies on the disk A, and "two" on an array of B and C. */
 async function openBed() {

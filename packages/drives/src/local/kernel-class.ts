@@ -5,7 +5,7 @@
  * disks, which claim to rotate whatever stores them. A wrong hdd would slow a fast drive down.
  */
 import { basename } from "node:path";
-import { leavesOf, mountOf, textOf } from "../disks/sysfs.ts";
+import { leavesOf, mountOf, textOf } from "@cfs/disks";
 
 const virtualName = /^(?:x?vd[a-z]|rbd|nbd|loop)/;
 const virtualMaker = /^(?:QEMU|VMware|Msft|Google|VBOX)/;

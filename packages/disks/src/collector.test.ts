@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
-import { FakeDisks } from "../testing/fake-disks.ts";
+import { FakeDisks } from "./testing/fake-disks.ts";
 import { collectHealth, smartctlTimeoutMs } from "./collector.ts";
 import { readReadings } from "./readings.ts";
 

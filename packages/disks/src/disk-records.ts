@@ -88,6 +88,11 @@ function driveOf(value: unknown): DriveDisks {
   };
 }
 
+/** It stays the same while only temperatures, counters and times change. */
+export function withoutFigures(record: NodeDisks | undefined): string {
+  return JSON.stringify(record?.drives.map(({ driveId, disks }) => [driveId, disks.map((one) => [one.serial, one.health?.failure])]) ?? []);
+}
+
 export function encodeNodeDisks(nodes: readonly NodeDisks[]): string {
   return `${JSON.stringify({ format: 1, nodes })}\n`;
 }

@@ -1,13 +1,13 @@
 /**
  * Disks for tests: a folder with the parts of /proc, /sys, /dev and /run that cfs reads, and a
- * stand-in for smartctl. A server sees them if `CFS_DISKS_ROOT` is `root`.
+ * stand-in for smartctl. A server or a pool sees them if `CFS_DISKS_ROOT` is `root`.
  */
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Disk } from "@cfs/api";
 import { systemClock } from "@cfs/core";
-import { collectHealth } from "../disks/collector.ts";
+import { collectHealth } from "../collector.ts";
 
 export interface FakeDisk {
   readonly serial: string;
