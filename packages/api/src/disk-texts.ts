@@ -7,6 +7,13 @@ export const staleHealthMs = 3_600_000;
 const wornPercent = 90;
 const namedDisksMax = 3;
 
+export const collectorCommand = "systemctl status cfs-disks.timer cfs-disks.service";
+/** For a collector that has stopped. */
+export const collectorAdvice: string = `see: ${collectorCommand}; to do without the check, run as root: cfs disks off`;
+
+export const unwatchedText = (whose: string): string =>
+  `nothing has read the health of the disks of ${whose} for over an hour, so a failing disk gives no warning`;
+
 export const isFailing = ({ health }: Disk): boolean => health !== null && health.failure !== "";
 
 /** Signs of age that announce no failure yet; empty without any. */

@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import type { Disk } from "@cfs/api";
 import { inParallel, wallMs } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { overlay, readingOf, readReadings, withReading, writeReadings } from "./readings.ts";
+import { idleText, overlay, readingOf, readReadings, withReading, writeReadings } from "./readings.ts";
 import type { Reading } from "./readings.ts";
 import { asleepCode, asleepText, parseSmartctl } from "./smartctl-output.ts";
 import { allDisks, hasSmart, lineOf } from "./sysfs.ts";
@@ -71,7 +71,7 @@ async function whyLeftAlone({ directory, disk }: KernelDisk, last: Reading, root
   // Each question may restart the timer after which a disk stops its motor.
   const isIdle = last.traffic !== "" && last.traffic === (await trafficOf(directory));
   if (!isIdle || (await lineOf(`${directory}/queue/rotational`)) !== "1") return null;
-  return last.whyUnread || "the disk is idle";
+  return last.whyUnread || idleText;
 }
 
 async function read(one: KernelDisk, last: Reading, parts: CollectorParts): Promise<Reading> {
@@ -96,4 +96,9 @@ export async function collectHealth(parts: CollectorParts): Promise<Disk[]> {
   const file = { collectedMs: wallMs(clock), readings };
   await writeReadings(root, file);
   return disks.map((one) => withReading(one, file));
+}
+
+/** Tells the servers and pools of this machine to expect no further run. The next one undoes it. */
+export function noteCollectorOff({ root, clock }: CollectorParts): Promise<void> {
+  return writeReadings(root, { collectedMs: wallMs(clock), readings: [], isOff: true });
 }

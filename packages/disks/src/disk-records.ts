@@ -90,7 +90,8 @@ function driveOf(value: unknown): DriveDisks {
 
 /** It stays the same while only temperatures, counters and times change. */
 export function withoutFigures(record: NodeDisks | undefined): string {
-  return JSON.stringify(record?.drives.map(({ driveId, disks }) => [driveId, disks.map((one) => [one.serial, one.health?.failure])]) ?? []);
+  const drives = record?.drives.map(({ driveId, disks }) => [driveId, disks.map((one) => [one.serial, one.health?.failure])]);
+  return JSON.stringify([record?.collector, drives ?? []]);
 }
 
 export function encodeNodeDisks(nodes: readonly NodeDisks[]): string {
@@ -103,6 +104,8 @@ export function decodeNodeDisks(text: string): NodeDisks[] {
   return listOf(at(file, "nodes")).flatMap((one) => {
     const [node, version] = [integerOf(at(one, "node"), 2 ** 31), integerOf(at(one, "version"), 2 ** 52)];
     if (node === undefined || version === undefined) return [];
-    return { node, version, host: plainText(at(one, "host")), drives: listOf(at(one, "drives")).map(driveOf) };
+    const collector = (["stopped", "off"] as const).find((state) => state === at(one, "collector"));
+    const drives = listOf(at(one, "drives")).map(driveOf);
+    return { node, version, host: plainText(at(one, "host")), drives, ...(collector && { collector }) };
   });
 }

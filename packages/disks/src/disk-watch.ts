@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Disk, DriveDisks, NodeDisks } from "@cfs/api";
 import { Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import { CollectorWatch } from "./collector-watch.ts";
 import { plainText } from "./disk-records.ts";
 import { followDisks, joinDisks, keptMs, lackingDisks } from "./last-known.ts";
 import { readingsPath, readReadings, withReading } from "./readings.ts";
@@ -52,6 +53,7 @@ export class DiskWatch {
   readonly #parts: DiskWatchParts;
   readonly #mounts = new WeakMap<DrivePlace, Mount | null | "tracing">();
   readonly #scans = new Serial();
+  readonly #collector = new CollectorWatch();
   #last: { readonly inputs: string; readonly dueMs: number } | null = null;
 
   constructor(parts: DiskWatchParts) {
@@ -65,7 +67,12 @@ export class DiskWatch {
       if (this.#last === null) await keeper.read();
       for (const drive of [...open()]) if (!this.#mounts.has(drive)) await waitAtMost(clock, waitMs, this.#trace(drive));
       const file = await stat(readingsPath(root)).catch(() => null);
-      const inputs = JSON.stringify([file?.ino, file?.mtimeMs, members().length, open().map((one) => [one.driveId, this.#mounts.get(one)])]);
+      const inputs = JSON.stringify([
+        file?.ino,
+        file?.mtimeMs,
+        members().length,
+        open().map((one) => [one.driveId, this.#mounts.get(one)]),
+      ]);
       if (inputs === this.#last?.inputs && clock.monotonicMs() < this.#last.dueMs) return;
       this.#last = { inputs, dueMs: clock.monotonicMs() + scanMs };
       await this.#scan();
@@ -98,9 +105,11 @@ export class DiskWatch {
       .filter(({ leftMs }) => nowMs - leftMs < keptMs);
     const drives: DriveDisks[] = [];
     for (const { driveId, path } of members) drives.push({ driveId, path, disks: await disksNow(driveId), leftMs: 0 });
+    const inUse = drives.flatMap(({ disks }) => disks);
+    const collector = this.#collector.look(before?.collector, readings, inUse, clock.monotonicMs());
     for (const drive of left.slice(0, leftDrivesMax)) drives.push({ ...drive, disks: await disksNow(drive.driveId) });
     const host = plainText(hostname());
-    if (host === before?.host && isDeepStrictEqual(drives, before.drives)) return;
-    keeper.set({ node, version: Math.max(nowMs, (before?.version ?? 0) + 1), host, drives });
+    if (host === before?.host && collector === before.collector && isDeepStrictEqual(drives, before.drives)) return;
+    keeper.set({ node, version: Math.max(nowMs, (before?.version ?? 0) + 1), host, drives, ...(collector && { collector }) });
   }
 }

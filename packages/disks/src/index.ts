@@ -1,5 +1,5 @@
 /** The disks of a machine, for servers, pools and commands. It loads no native code. */
-export { collectHealth, findSmartctl } from "./collector.ts";
+export { collectHealth, findSmartctl, noteCollectorOff } from "./collector.ts";
 export { decodeNodeDisks, encodeNodeDisks, withoutFigures } from "./disk-records.ts";
 export { DiskWatch } from "./disk-watch.ts";
 export type { DiskWatchParts, DrivePlace } from "./disk-watch.ts";

@@ -3,6 +3,8 @@
  *
  *     /run/cfs-disks/health.json   { "format": 1, "collectedMs": N, "readings": [Reading, …] }
  *
+ * After `cfs disks off` it has no readings, and `"isOff": true`.
+ *
  * Invariant: a reading counts only for the disk with its key, never for the heir of its name.
  */
 import { chmod, mkdir, rename, writeFile } from "node:fs/promises";
@@ -24,7 +26,10 @@ export interface Reading extends SmartFacts {
 export interface Readings {
   readonly collectedMs: number;
   readonly readings: readonly Reading[];
+  readonly isOff?: boolean;
 }
+
+export const idleText = "the disk is idle";
 
 export const readingsPath = (root: string): string => `${root}/run/cfs-disks/health.json`;
 
@@ -38,7 +43,8 @@ export function readingOf(value: unknown): Reading {
 export async function readReadings(root: string): Promise<Readings | null> {
   const file = jsonOrNull(await textOf(readingsPath(root)));
   if (at(file, "format") !== 1) return null;
-  return { collectedMs: integerOf(at(file, "collectedMs")) ?? 0, readings: listOf(at(file, "readings")).map(readingOf) };
+  const readings = listOf(at(file, "readings")).map(readingOf);
+  return { collectedMs: integerOf(at(file, "collectedMs")) ?? 0, readings, isOff: at(file, "isOff") === true };
 }
 
 /** Readable for all, whatever the umask. */
@@ -61,5 +67,6 @@ export function overlay<Older extends SmartFacts>(older: Older, { model, serial,
 export function withReading({ key, disk }: KernelDisk, file: Readings | null): Disk {
   const reading = file?.readings.find((one) => one.key === key);
   if (reading !== undefined) return overlay(disk, reading);
-  return { ...disk, whyUnread: hasSmart(disk) ? "cfs-disks.service has not read it" : "this kind of disk has no SMART" };
+  if (!hasSmart(disk)) return { ...disk, whyUnread: "this kind of disk has no SMART" };
+  return { ...disk, whyUnread: file?.isOff === true ? "the health check is switched off" : "cfs-disks.service has not read it" };
 }

@@ -1,6 +1,6 @@
-/** `cfs disks`: the two jobs on disks that need root. systemd runs them beside the servers. */
+/** `cfs disks`: the jobs on disks that need root. systemd runs them beside the servers. */
 import { CfsError, counted, systemClock } from "@cfs/core";
-import { collectHealth, disksRoot, serveLightRequests } from "@cfs/disks";
+import { collectHealth, disksRoot, noteCollectorOff, serveLightRequests } from "@cfs/disks";
 import type { Command } from "commander";
 import { printDisks } from "../admin/disk-tables.ts";
 import { fromNodeError } from "../node-error.ts";
@@ -34,11 +34,20 @@ export function disksCommand(ui: Ui): Command {
     const switchedCount = await asRoot("lights", serveLightRequests);
     ui.result({ switchedCount }, () => ui.print(`switched ${counted(switchedCount, "light")}`));
   });
+  const off = newCommand({
+    name: "off",
+    description: "tell this machine's servers and pools that nobody reads the health of its disks any more",
+    examples: [["systemctl mask --now cfs-disks.timer && cfs disks off", "ends the warning disks-unwatched"]],
+  }).action(async () => {
+    await asRoot("off", (root) => noteCollectorOff({ root, clock: systemClock() }));
+    ui.result({ isOff: true }, () => ui.print("cfs expects no check of this machine's disks, until the next cfs disks collect"));
+  });
   return newCommand({
     name: "disks",
     description: "read the health of this machine's disks, as root",
     examples: [["cfs disks collect", "the servers show the result in: cfs admin drive list --long"]],
   })
     .addCommand(collect)
-    .addCommand(lights);
+    .addCommand(lights)
+    .addCommand(off);
 }

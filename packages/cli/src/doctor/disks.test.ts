@@ -12,6 +12,7 @@ test.each<[Partial<DiskFacts>, RegExp]>([
   [{ hasSmartctl: false, ageMs: null, drives: [on("/a", { device: "/dev/vda" })] }, /^$/],
   [{ ageMs: null, isServerRunning: false }, /^$/],
   [{ ageMs: 7_200_000 }, /was not read for 2 h/],
+  [{ ageMs: 7_200_000, isOff: true, drives: [on("/a", { whyUnread: "off" })] }, /^$/],
   [{ drives: [on("/a"), on("/b")] }, /^\/b and \/a are both on \/dev\/sda$/],
   [{ drives: [on("/a", { whyUnread: "Unknown USB bridge" })] }, /serial S.*Unknown USB bridge/],
   [{ drives: [on("/a", { health: { failure: "worn out" } })] }, /announces its failure: worn out/],

@@ -1,7 +1,7 @@
 /** Whether the servers of this machine learn the health of their disks. It runs no smartctl. */
 import { existsSync } from "node:fs";
 import type { Disk } from "@cfs/api";
-import { diskName, figureTexts, isFailing, staleHealthMs } from "@cfs/api/disk-texts";
+import { collectorCommand, diskName, figureTexts, isFailing, staleHealthMs } from "@cfs/api/disk-texts";
 import { formatDuration } from "@cfs/core";
 import { disksOf, disksRoot, findSmartctl, hasSmart, mountOf, readReadings, withReading } from "@cfs/disks";
 import { type Finding, fine, warning } from "./finding.ts";
@@ -11,16 +11,19 @@ export interface DiskFacts {
   readonly hasSmartctl: boolean;
   /** Of the last run of the collector; null without one. */
   readonly ageMs: number | null;
+  /** By `cfs disks off`. */
+  readonly isOff?: boolean;
   /** The collector starts with the server. */
   readonly isServerRunning: boolean;
 }
 
 const blind = "all works, but cfs shows no temperature, wear or errors, and cannot warn before a disk fails";
 
-function judgeCollector({ drives, hasSmartctl, ageMs, isServerRunning }: DiskFacts): Finding {
+function judgeCollector({ drives, hasSmartctl, ageMs, isOff, isServerRunning }: DiskFacts): Finding {
   const [check, disks] = ["disk.smart", drives.flatMap((drive) => drive.disks).filter(hasSmart)];
   if (disks.length === 0)
     return fine(check, `smartctl is ${hasSmartctl ? "" : "not installed, and "}not needed: no drive is on a known disk with SMART`);
+  if (isOff === true) return fine(check, "the health check of the disks is switched off");
   const isFresh = ageMs !== null && ageMs <= staleHealthMs;
   // A container has only the file of its host.
   if (isFresh && (hasSmartctl || disks.some(({ whyUnread }) => whyUnread === "")))
@@ -28,12 +31,7 @@ function judgeCollector({ drives, hasSmartctl, ageMs, isServerRunning }: DiskFac
   if (!hasSmartctl) return warning(check, "smartctl is not installed", blind, "install the package smartmontools");
   if (!isServerRunning) return fine(check, "smartctl is installed");
   const found = `the health of the disks was not read ${ageMs === null ? "since the boot" : `for ${formatDuration(ageMs / 1000)}`}`;
-  return warning(
-    check,
-    found,
-    blind,
-    "see: systemctl status cfs-disks.timer cfs-disks.service; or let cron run as root: cfs disks collect",
-  );
+  return warning(check, found, blind, `see: ${collectorCommand}; or let cron run as root: cfs disks collect`);
 }
 
 export function judgeDisks(facts: DiskFacts): Finding[] {
@@ -57,7 +55,7 @@ export function judgeDisks(facts: DiskFacts): Finding[] {
       return [warning("disk", `${on}, which announces its failure: ${disk.health?.failure}`, "it may die soon", "replace the disk")];
     if (disk.health?.isHot)
       return [warning("disk", `${on}, which warns of its temperature`, "it ages faster", "check the fans and the air flow")];
-    if (disk.whyUnread !== "" && collector.level === "ok" && facts.isServerRunning)
+    if (disk.whyUnread !== "" && collector.level === "ok" && facts.isServerRunning && facts.isOff !== true)
       return [warning("disk", `${on}, whose health is not known: ${disk.whyUnread}`, blind, "try again as root: cfs disks collect")];
     return [fine("disk", [on, ...figureTexts(disk)].join(", "))];
   });
@@ -73,5 +71,6 @@ export async function diskFindings(paths: readonly string[], isServerRunning: bo
     drives.push({ path, fileSystem: mount?.device ?? "", disks: (await disksOf(mount, root)).map((one) => withReading(one, file)) });
   }
   if (drives.length === 0) return [];
-  return judgeDisks({ drives, hasSmartctl: findSmartctl(root) !== null, ageMs: file && Date.now() - file.collectedMs, isServerRunning });
+  const ageMs = file && Date.now() - file.collectedMs;
+  return judgeDisks({ drives, hasSmartctl: findSmartctl(root) !== null, ageMs, isOff: file?.isOff === true, isServerRunning });
 }

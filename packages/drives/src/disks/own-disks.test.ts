@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { keptMs, serveLightRequests } from "@cfs/disks";
+import { collectHealth, keptMs, noteCollectorOff, serveLightRequests } from "@cfs/disks";
 import { FakeDisks } from "@cfs/disks/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { OwnDisks } from "./own-disks.ts";
@@ -29,7 +29,13 @@ async function openBed() {
   };
   await fake.announceFailure("A");
   await disksOf("one");
-  return { fake, clock, members, open, own, start, extend, disksOf };
+  const collectorAfter = async (minutes: number, by = own) => {
+    await by.look();
+    clock.advance((minutes - 1) * 60_000);
+    await disksOf("one", by);
+    return by.registry.of(1)?.collector;
+  };
+  return { fake, clock, members, open, own, start, extend, disksOf, collectorAfter };
 }
 
 const failing = { serial: "A", slot: "Slot A", health: { failure: "its own health check has failed" } };
@@ -91,4 +97,48 @@ test("root switches a light for the server, and drops a request that it does not
   expect(await switching).toMatchObject({ disks: [failing] });
   await expect(own.light({ drive: "one", isOn: false })).rejects.toThrow("cfs-disk-lights.service has not switched");
   expect(requests()).toEqual([]);
+});
+
+test("a collector counts as stopped after an hour of this process, and over restarts until its next run", async () => {
+  const { fake, clock, start, collectorAfter } = await openBed();
+  rmSync(`${fake.root}/run/cfs-disks`, { recursive: true });
+  clock.advance(keptMs);
+  const booted = start();
+  expect([await collectorAfter(59, booted), await collectorAfter(2, booted)]).toEqual([undefined, "stopped"]);
+  await fake.collect();
+  expect([await collectorAfter(1, booted), await collectorAfter(61, booted)]).toEqual([undefined, "stopped"]);
+  expect(await collectorAfter(1, start())).toBe("stopped");
+});
+
+test("a collector works while its clock is wrong and all disks sleep, and not without smartctl", async () => {
+  const { fake, collectorAfter } = await openBed();
+  for (const name of ["sda", "sdb", "sdc"]) fake.write(`sys/block/${name}/device/power/runtime_status`, "suspended\n");
+  const run = (sec: number) => {
+    const clock = Object.assign(new ManualClock(), { wallTime: () => ({ sec, nsec: 0 }) });
+    return collectHealth({ root: fake.root, clock }).then(() => collectorAfter(40));
+  };
+  expect([await run(4e9), await run(2), await run(1)]).toEqual([undefined, undefined, undefined]);
+  rmSync(`${fake.root}/usr/sbin/smartctl`);
+  expect(await run(3)).toBe("stopped");
+});
+
+test("a collector that was switched off stays so over a boot, until its next run", async () => {
+  const { fake, clock, start, collectorAfter } = await openBed();
+  expect(await collectorAfter(61)).toBe("stopped");
+  await noteCollectorOff({ root: fake.root, clock });
+  expect(await collectorAfter(1)).toBe("off");
+  rmSync(`${fake.root}/run/cfs-disks`, { recursive: true });
+  const booted = start();
+  expect(await collectorAfter(61, booted)).toBe("off");
+  await fake.collect();
+  expect(await collectorAfter(61, booted)).toBe("stopped");
+});
+
+test("nobody misses a collector that has never read a disk", async () => {
+  const { fake, start, collectorAfter } = await openBed();
+  for (const path of ["one/disks.json", "two/disks.json", "run/cfs-disks", "usr/sbin"]) rmSync(`${fake.root}/${path}`, { recursive: true });
+  const fresh = start();
+  expect(await collectorAfter(61, fresh)).toBeUndefined();
+  await fake.collect();
+  expect(await collectorAfter(61, fresh)).toBeUndefined();
 });

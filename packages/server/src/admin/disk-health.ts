@@ -1,6 +1,6 @@
 /** The reasons of the verdict that come from what disks say about themselves. Pure. */
-import type { Disk, Drive, Reason } from "@cfs/api";
-import { diskSuffix, isFailing, wearText } from "@cfs/api/disk-texts";
+import type { Disk, Drive, NodeDisks, Reason } from "@cfs/api";
+import { collectorAdvice, diskSuffix, isFailing, unwatchedText, wearText } from "@cfs/api/disk-texts";
 import type { AutoDrain, ClusterDrives, NodeReports } from "@cfs/cluster";
 import { driveName } from "@cfs/drives";
 import type { Member } from "@cfs/drives";
@@ -19,6 +19,7 @@ export interface DiskParts {
 
 /** Of each kind of note. Disks of one age wear out together. */
 const namedMax = 20;
+const namedServersMax = 5;
 
 export function drivesWithDisks({ drives, reports, autoDrain }: DiskParts): { drives: (Member & DiskFacts)[]; leftDrives: NamedDrive[] } {
   const { members } = drives;
@@ -69,4 +70,17 @@ export function diskReasons(drives: readonly DiskFacts[], leftDrives: readonly N
     retired.push(reason("drive-retired", text, { subject: drive.driveId, advice: `find it: ${locate(drive)}`, command: locate(drive) }));
   }
   return [...failing, ...hot, ...[retired, worn].flatMap((some) => some.slice(0, namedMax))];
+}
+
+/** One for the cluster, because an update or a change of the configuration stops all collectors. */
+export function collectorReasons(records: readonly NodeDisks[], drives: readonly Pick<NamedDrive, "node">[]): Reason[] {
+  const names = records
+    .filter(({ node, collector }) => collector === "stopped" && drives.some((one) => one.node === node))
+    .toSorted((one, other) => one.node - other.node)
+    .map(({ node, host }) => `${node} (${host})`);
+  if (names.length === 0) return [];
+  const more = names.length > namedServersMax ? ` and ${names.length - namedServersMax} more` : "";
+  const [who, where] = names.length === 1 ? ["server", "that host"] : ["servers", "those hosts"];
+  const text = unwatchedText(`${who} ${names.slice(0, namedServersMax).join(", ")}${more}`);
+  return [reason("disks-unwatched", text, { advice: `on ${where}, ${collectorAdvice}` })];
 }

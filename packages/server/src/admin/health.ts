@@ -57,6 +57,7 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
   readonly darkReasons?: readonly Reason[];
   readonly upgradeReasons?: readonly Reason[];
   readonly timeReasons?: readonly Reason[];
+  readonly collectorReasons?: readonly Reason[];
   readonly noticeReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
@@ -332,6 +333,7 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...releaseReasons(facts),
     ...notesOf(facts),
     ...siteReasons,
+    ...(facts.collectorReasons ?? []),
     ...(facts.noticeReasons ?? []),
     ...epochReasons,
     ...storageReasons,

@@ -16,7 +16,7 @@ import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
-import { drivesWithDisks } from "./disk-health.ts";
+import { collectorReasons, drivesWithDisks } from "./disk-health.ts";
 import type { DiskParts } from "./disk-health.ts";
 import { encryptionOf } from "./encryption-calls.ts";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
@@ -175,6 +175,7 @@ export class NodeStatus {
     return judgeHealth({
       ...this.#clusterFacts(),
       leftDrives,
+      collectorReasons: collectorReasons(reports.disks.all, drives),
       drives: drives.map((drive) => ({
         ...drive,
         isFull: engine.table.isFull(drive.index),

@@ -3,7 +3,7 @@
  * cure, and what the history says when it is over. docs/operating/health.md has the same list.
  */
 import type { Client, Disk, Drive, Reason, SpaceSample } from "@cfs/api";
-import { diskSuffix } from "@cfs/api/disk-texts";
+import { collectorCommand, diskSuffix } from "@cfs/api/disk-texts";
 import type { DrainDetails } from "@cfs/cluster";
 import { mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
@@ -36,7 +36,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "server-loses-packets"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
-  | "scrub-overdue" | "domain-down" | "drive-failing" | "drive-hot" | "drive-worn" | "drive-retired"
+  | "scrub-overdue" | "domain-down" | "drive-failing" | "drive-hot" | "drive-worn" | "drive-retired" | "disks-unwatched"
   | "replica-differs" | "numbers-low" | "writers-wait"
   | "time-jumped" | "clock-wrong" | "notice-fails"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
@@ -144,6 +144,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },
   "drive-failing": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no failing disk any more", "DRIVE_SUSPECT")) },
   "drive-hot": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no hot disk any more", "DRIVE_SUSPECT")) },
+  "disks-unwatched": { level: "warning", page: "disks.md#when-the-collector-stops", command: collectorCommand, story: sudden("the disks are checked again, or their check was switched off") },
   "drive-worn": { level: "note", page: announces, command: disks },
   "drive-retired": { level: "note", page: "disks.md#find-the-disk", command: disks },
   "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },

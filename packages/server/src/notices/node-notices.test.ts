@@ -9,6 +9,7 @@ import { hookTarget, Inbox } from "@cfs/notices/testing";
 import { plainText } from "@cfs/storage";
 import { expect, onTestFinished, test } from "vitest";
 import { domainReasons, withCauses } from "../admin/causes.ts";
+import { collectorReasons } from "../admin/disk-health.ts";
 import { driveReasons } from "../admin/health.ts";
 import { noMajority } from "../admin/own-health.ts";
 import { reason } from "../admin/reasons.ts";
@@ -137,6 +138,17 @@ test("a rack of 40 servers gives two messages, and a maintenance none", async ()
   expect(await bed.see(60, ...down, degraded)).toEqual(["warning: rack a is down, with its 40 servers"]);
   for (const back of [10, 20, 30]) expect(await bed.see(30, ...down.slice(back), degraded)).toEqual([]);
   expect(await bed.see(60)).toEqual(["all is well"]);
+});
+
+test("the stopped collectors of 40 servers give two messages", async () => {
+  const bed = await new Bed(1).add();
+  const records = numbers(41).map((node) => ({ node, version: 1, host: `n${node}`, drives: [], collector: "stopped" as const }));
+  const members = records.slice(1);
+  expect(await bed.see(60, ...collectorReasons(records, members))).toEqual([expect.stringMatching(/^warning: nothing has read/)]);
+  expect(bed.inbox.messages[0]?.text).toMatch(/servers 2 \(n2\), .* and 35 more[^]*cfs disks off\n {2}next: systemctl status/);
+  expect(await bed.see(60, ...collectorReasons(records.slice(30), members))).toEqual([]);
+  const off = records.map((one) => ({ ...one, collector: "off" as const }));
+  expect(await bed.see(60, ...collectorReasons(off, members))).toEqual(["all is well"]);
 });
 
 test("one server of a minority sends, also after its restart, and the majority reports the end", async () => {
