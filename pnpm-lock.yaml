@@ -656,9 +656,15 @@ importers:
 
   packages/pool:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/disks':
+        specifier: workspace:*
+        version: link:../disks
       '@cfs/fuse':
         specifier: workspace:*
         version: link:../fuse

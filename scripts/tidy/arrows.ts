@@ -58,7 +58,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "s3",
     "volumes",
   ],
-  pool: ["core", "metrics", "notices", "native", "namespace", "vfs", "session", "fuse"],
+  pool: ["core", "metrics", "api", "disks", "notices", "native", "namespace", "vfs", "session", "fuse"],
   volumes: ["core", "metrics", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
   s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],

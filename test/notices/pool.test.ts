@@ -2,8 +2,9 @@
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { MailServer } from "@cfs/notices/testing";
-import { programArguments, run } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { FakeDisks, programArguments, run } from "@cfs/testkit";
+import { expect, test, vi } from "vitest";
+import { cfs } from "../cli/cfs-process.ts";
 import { PoolBed } from "../pool/pool-bed.ts";
 import { whySkipped } from "../settings.ts";
 import { mailFlags, patiently } from "./mail-flags.ts";
@@ -13,16 +14,22 @@ test.skipIf(whySkipped("notices") !== null)(
   { timeout: 600_000 },
   async () => {
     await using mail = await MailServer.listen();
-    const bed = await PoolBed.mounted({ dataCount: 2, parityCount: 1 });
+    using disks = new FakeDisks();
+    vi.stubEnv("CFS_DISKS_ROOT", disks.root);
+    const bed = new PoolBed({ dataCount: 2, parityCount: 1 });
+    disks.add(bed.path("d2"), { serial: "ZL2K8Q4M" });
+    await bed.mount();
     const notify = (...words: string[]): ReturnType<typeof run> =>
       run(process.execPath, programArguments(["pool", "notify", ...words, "-c", bed.configPath]), { timeoutMs: 90_000 });
     for (const name of ["a", "b"]) bed.put(name, 100_000);
     expect(await notify("add", "ops", ...mailFlags(mail, dirname(bed.configPath)))).toMatchObject({ code: 0, stderr: "" });
     bed.unplug("d2");
+    disks.pull("ZL2K8Q4M");
     await expect.poll(() => mail.subjects, patiently).toEqual(["test of ops", expect.stringMatching(/^warning: d2 is missing/)]);
-    expect(mail.mails[1]?.text).toContain("cfs pool rebuild d2");
+    expect(mail.mails[1]?.text).toMatch(/serial ZL2K8Q4M.*cfs pool rebuild d2/);
     await bed.unmount();
     await bed.mount();
+    expect(cfs(["pool", "status", "-c", bed.configPath]).out).toMatch(/^d2 +\/dev\/sda +ACME D1 +ZL2K8Q4M +gone/m);
     await bed.run({ command: "replace", drive: "d2", path: bed.newDisk("new") });
     await expect.poll(() => mail.subjects.slice(2), patiently).toEqual(["all is well"]);
     for (const ending of ["notices", "notices-sent"])

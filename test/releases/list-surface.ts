@@ -187,6 +187,8 @@ async function pool(): Promise<void> {
   const tuning = ["blocksize 64", "parity_threads 2", "bitmap_interval 60", "passthrough off", ...policies];
   const directives = ["data a a", "parity p1", "2-parity p2", "parity 3 p3", "content content", "mountpoint mnt", ...tuning];
   writeFileSync("pool.conf", directives.join("\n"));
+  // The list must not depend on the disks of this machine.
+  process.env["CFS_DISKS_ROOT"] = resolve("no-disks");
   jsonOfProcess("pool mount", "-c pool.conf");
   try {
     for (const directive of directives) lines.add(`config pool ${directive}`);

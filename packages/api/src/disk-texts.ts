@@ -36,6 +36,12 @@ export function disksToPull(disks: readonly Disk[]): readonly Disk[] {
   return bad.length > 0 ? bad : disks;
 }
 
+/** Of the disks of a drive that has left, the failing ones that somebody must still pull. */
+export function retiredDisks(disks: readonly Disk[], drives: readonly { readonly disks?: readonly Disk[] }[]): Disk[] {
+  const isInUse = ({ serial }: Disk): boolean => drives.some((drive) => drive.disks?.some((one) => one.serial === serial));
+  return disks.filter((disk) => isFailing(disk) && disk.goneMs === 0 && !isInUse(disk));
+}
+
 export function diskName({ device, model, serial }: Disk): string {
   return `${model || device}${serial && `, serial ${serial}`}`;
 }

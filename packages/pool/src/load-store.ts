@@ -17,6 +17,7 @@ import { labelPathOf } from "./drives/drive.ts";
 import { Drives } from "./drives/drives.ts";
 import { type Label, readLabels } from "./drives/label.ts";
 import { Mirror } from "./drives/mirror.ts";
+import { PoolDisks } from "./drives/pool-disks.ts";
 import { Space } from "./drives/space.ts";
 import { Buffers } from "./parity/buffers.ts";
 import { Recovery } from "./parity/recovery.ts";
@@ -138,5 +139,6 @@ export async function loadStore(config: Config, clock: Clock, logger: Logger): P
   await space.measure();
   const content = new ContentFiles({ catalog, logger, drives }, files);
   const [mirror, recovery] = [new Mirror(catalog.tree, drives), new Recovery(catalog, drives, logger)];
-  return { config, clock, logger, catalog, content, drives, mirror, space, recovery, buffers: new Buffers() };
+  const disks = new PoolDisks({ config, drives, clock, logger });
+  return { config, clock, logger, catalog, content, drives, disks, mirror, space, recovery, buffers: new Buffers() };
 }

@@ -1,5 +1,7 @@
 /** The health of a pool: what is missing, what is at risk, and what to do about it. */
 import { readdir } from "node:fs/promises";
+import type { Disk } from "@cfs/api";
+import { diskSuffix, isFailing, retiredDisks } from "@cfs/api/disk-texts";
 import { formatCount, formatDuration, type Name } from "@cfs/core";
 import type { Body } from "./catalog/body.ts";
 import type { Drive } from "./drives/drive.ts";
@@ -24,6 +26,8 @@ export interface DriveStatus {
   readonly freeBytes: number;
   /** Files, or stripes of a parity drive, that the drive does not have. */
   readonly behind: number;
+  /** As they were last known. A process of an older release does not report them. */
+  readonly disks?: readonly Disk[];
 }
 
 export interface PoolStatus {
@@ -80,7 +84,7 @@ async function usagesOf({ catalog }: Store): Promise<readonly (Usage | undefined
   return usages;
 }
 
-function driveStatus({ catalog, space, config }: Store, drive: Drive, usages: readonly (Usage | undefined)[]): DriveStatus {
+function driveStatus({ catalog, space, config, disks }: Store, drive: Drive, usages: readonly (Usage | undefined)[]): DriveStatus {
   const { name, role, index, isDraining, isDamaged } = drive.record;
   const usage = (role === "data" ? usages[index] : undefined) ?? noUsage();
   const usedBytes = role === "data" ? usage.usedBytes : catalog.stripes.records.count * config.blockBytes;
@@ -92,21 +96,43 @@ function driveStatus({ catalog, space, config }: Store, drive: Drive, usages: re
     : role === "data"
       ? space.availableOn(drive)
       : Math.max(0, drive.freeBytes + drive.fileBytes - usedBytes);
-  return { name, role, path: drive.path, state, files: usage.files, usedBytes, freeBytes: Math.floor(freeBytes), behind };
+  const figures = { files: usage.files, usedBytes, freeBytes: Math.floor(freeBytes), behind };
+  return { name, role, path: drive.path, state, ...figures, disks: disks.of(drive) };
 }
 
-function problemOf({ drives }: Store, { name, role, path, state, behind }: DriveStatus): string[] {
+function problemOf({ drives }: Store, { name, role, path, state, behind, disks }: DriveStatus): string[] {
+  const disk = diskSuffix(disks);
   const spread = role === "data" ? `; or use the other drives: cfs pool rebuild ${name} --spread` : "";
   const next =
     path === ""
       ? `Name it there again, or give it a new disk: cfs pool replace ${name} DIR`
       : `Connect it or a new disk, then run: cfs pool rebuild ${name}`;
-  if (state === "missing") return [`${name} is missing: ${drives.named(name).problem}. ${next}${spread}`];
+  if (state === "missing") return [`${name} is missing: ${drives.named(name).problem}${disk}. ${next}${spread}`];
   if (state === "rebuilding")
     return [
-      `${name} lacks ${formatCount(behind)} ${role === "data" ? "file" : "stripe"}${behind === 1 ? "" : "s"}. A mounted pool rebuilds what it lacks; to follow it: cfs pool rebuild ${name}`,
+      `${name} lacks ${formatCount(behind)} ${role === "data" ? "file" : "stripe"}${behind === 1 ? "" : "s"}${disk}. A mounted pool rebuilds what it lacks; to follow it: cfs pool rebuild ${name}`,
     ];
-  return state === "damaged" && role === "parity" ? [`${name} has damaged blocks. Run: cfs pool scrub --repair`] : [];
+  return state === "damaged" && role === "parity" ? [`${name} has damaged blocks${disk}. Run: cfs pool scrub --repair`] : [];
+}
+
+/** Once the drive is missing, that is its problem. */
+function failureOf({ name, state, disks = [] }: DriveStatus): string[] {
+  const bad = state === "missing" ? [] : disks.filter(isFailing);
+  if (bad.length === 0) return [];
+  const [which, next] =
+    disks.length > 1
+      ? ["a", "Replace that disk in its array or volume group"]
+      : ["the", `Mount a new disk, then run: cfs pool replace ${name} DIR`];
+  return [`${which} disk of ${name} announces its failure: ${bad[0]?.health?.failure}${diskSuffix(bad)}. ${next}`];
+}
+
+/** A replacement still reads from the old disk while its drive is rebuilding. */
+function retiredNotes({ disks }: Store, drives: readonly DriveStatus[]): string[] {
+  const next = drives.some(({ state }) => state === "rebuilding") ? "Pull it when the rebuild has ended" : "Unmount it, and pull it";
+  return disks.left.flatMap(({ path, disks: known }) => {
+    const bad = retiredDisks(known, drives);
+    return bad.length === 0 ? [] : `${path} has left the pool, and its failing disk is still in the machine${diskSuffix(bad)}. ${next}`;
+  });
 }
 
 async function notesOf(store: Store): Promise<string[]> {
@@ -172,6 +198,7 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
   const add = (code: string, subject: string, text: string): void =>
     void problems.push({ code, subject, text, isCritical: criticalCodes.includes(code) });
   for (const drive of drives) for (const text of problemOf(store, drive)) add("pool-drive", drive.name, text);
+  for (const drive of drives) for (const text of failureOf(drive)) add("pool-disk", drive.name, text);
   const absent =
     tolerance < 0 ? [...catalog.bodies.values()].filter((body) => body.ino !== 0 && body.usedBytes > 0 && !store.drives.have(body)) : [];
   if (absent.length > 0)
@@ -211,6 +238,7 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
 /** `running` is null for a pool that no process has open. */
 export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
   const { catalog, content } = store;
+  await store.disks.look();
   const { drives, tolerance, problems: found } = await poolProblems(store, running);
   const [problems, failure] = [found.map(({ text }) => text), running?.commits.failure ?? null];
   if (running === null && catalog.header.isInUse) problems.push(await interruption(store));
@@ -232,6 +260,6 @@ export async function poolStatus(store: Store, running: Running | null): Promise
     scrubbedAt: scrubbedSec === null ? null : new Date(scrubbedSec * 1000).toISOString(),
     scrub: scrubAgeOf(store),
     problems,
-    notes: await notesOf(store),
+    notes: [...retiredNotes(store, drives), ...(await notesOf(store))],
   };
 }

@@ -5,6 +5,7 @@ import type { ContentFiles } from "./catalog/content-files.ts";
 import type { Config } from "./config.ts";
 import type { Drives } from "./drives/drives.ts";
 import type { Mirror } from "./drives/mirror.ts";
+import type { PoolDisks } from "./drives/pool-disks.ts";
 import type { Space } from "./drives/space.ts";
 import type { Buffers } from "./parity/buffers.ts";
 import type { Recovery } from "./parity/recovery.ts";
@@ -16,6 +17,7 @@ export interface Store {
   readonly catalog: Catalog;
   readonly content: ContentFiles;
   readonly drives: Drives;
+  readonly disks: PoolDisks;
   readonly mirror: Mirror;
   readonly space: Space;
   readonly buffers: Buffers;

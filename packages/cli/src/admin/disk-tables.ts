@@ -1,7 +1,7 @@
-/** Disks as tables, for `cfs admin drive list --long` and `cfs disks collect`. */
+/** Disks as tables, for the drives of a cluster or a pool, and for `cfs disks collect`. */
 import type { Disk, LocatedDrive } from "@cfs/api";
 import { conditionOf, errorCounts, readingAge } from "@cfs/api/disk-texts";
-import { formatCount } from "@cfs/core";
+import { formatCount, shownText } from "@cfs/core";
 import { right, type Style, type Ui } from "../output/output.ts";
 
 const columns = ["device", "model", "serial", "health", right("temp"), right("wear"), right("errors"), "read", ""];
@@ -35,11 +35,22 @@ export function printDisks(disks: readonly Disk[], ui: Ui): void {
   ui.table(columns, rows);
 }
 
+function rowsOf(disks: readonly Disk[], ui: Ui): string[][] {
+  return disks.length === 0 ? [[...columns.slice(1).map(() => "-"), "no disk is known"]] : disks.map((disk) => cellsOf(disk, ui));
+}
+
+/** Prints nothing if no disk of the pool is known. */
+export function printDisksOfPool(drives: readonly { readonly name: string; readonly disks?: readonly Disk[] }[], ui: Ui): void {
+  if (drives.every(({ disks = [] }) => disks.length === 0)) return;
+  const rows = drives.flatMap(({ name, disks = [] }) => rowsOf(disks, ui).map((cells) => [shownText(name), ...cells]));
+  ui.print();
+  ui.table(["drive", ...columns], rows);
+}
+
 export function printDisksOfDrives(drives: readonly LocatedDrive[], ui: Ui): void {
-  const unknown = [...columns.slice(1).map(() => "-"), "no disk is known"];
   const rows = drives.flatMap(({ node, driveId, disks, state }) => {
     const name = `${driveId.slice(0, 8)}${state === "removed" ? " (removed)" : ""}`;
-    return (disks.length === 0 ? [unknown] : disks.map((disk) => cellsOf(disk, ui))).map((cells) => [String(node), name, ...cells]);
+    return rowsOf(disks, ui).map((cells) => [String(node), name, ...cells]);
   });
   ui.table([right("node"), "drive", ...columns], rows);
 }

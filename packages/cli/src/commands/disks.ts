@@ -18,7 +18,7 @@ async function asRoot<Result>(name: string, work: (root: string) => Promise<Resu
 export function disksCommand(ui: Ui): Command {
   const collect = newCommand({
     name: "collect",
-    description: "read the health of this machine's disks with smartctl, for its servers; it wakes no disk",
+    description: "read the health of this machine's disks with smartctl, for its servers and pools; it wakes no disk",
     examples: [["cfs disks collect", "now; cfs-disks.timer does it every ten minutes"]],
   })
     .option("--quiet", "print no table")

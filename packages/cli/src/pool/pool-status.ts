@@ -1,6 +1,7 @@
 /** The status of a pool, as people read it. */
 import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { PoolStatus } from "@cfs/pool";
+import { printDisksOfPool } from "../admin/disk-tables.ts";
 import { right } from "../output/output.ts";
 import type { Ui } from "../output/output.ts";
 import { renderProgress } from "../output/progress.ts";
@@ -47,5 +48,6 @@ export function printPoolStatus(status: PoolStatus, ui: Ui): void {
       shownText(path),
     ]),
   );
+  printDisksOfPool(status.drives, ui);
   printRemarks(status, ui);
 }

@@ -13,6 +13,7 @@ import type { Answer, Report, Request } from "./messages.ts";
 import { ControlSockets } from "./sockets.ts";
 
 const progressMs = 250;
+const disksMs = 3_000;
 
 export class Service {
   readonly sockets: ControlSockets;
@@ -20,6 +21,7 @@ export class Service {
   readonly #jobs: Jobs;
   readonly #notices: PoolNotices;
   readonly #upkeep: Periodic;
+  readonly #diskLooks: Periodic;
   #mounted: { readonly mount: FuseMount; readonly vfs: PoolVfs } | null = null;
   #metrics: FrontEndMetrics | null = null;
   #closing: Promise<void> | null = null;
@@ -31,6 +33,11 @@ export class Service {
     this.sockets = new ControlSockets(pool, (request, report, signal) => this.handle(request, report, signal));
     this.#upkeep = new Periodic(pool, { intervalMs: 1000, failure: "the control sockets cannot be renewed" }, () => this.sockets.update());
     this.#upkeep.start();
+    this.#diskLooks = new Periodic(pool, { intervalMs: disksMs, failure: "looking at the disks failed" }, async () => {
+      await pool.disks.look();
+      await pool.disks.save("changes");
+    });
+    this.#diskLooks.start(0);
   }
 
   async mount(mountpoint: string, allowOther: boolean, http?: Address): Promise<FuseMount> {
@@ -88,6 +95,10 @@ export class Service {
     await this.#upkeep.close();
     await this.sockets.close();
     await this.#jobs.close();
+    await this.#diskLooks.close();
+    // A job may have added a drive a moment ago.
+    await this.#pool.disks.look();
+    await this.#pool.disks.save("figures");
     await closePool(this.#pool);
   }
 
@@ -98,7 +109,7 @@ export class Service {
     const mountpoint = this.#mounted?.mount.mountpoint ?? null;
     const hasPassthrough = (this.#mounted?.vfs.passthrough.deviceFd ?? null) !== null;
     const status = await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress });
-    return { type: "status", status: { ...status, notes: [...this.#notices.failures.map(({ text }) => text), ...status.notes] } };
+    return { type: "status", status: { ...status, notes: [...this.#notices.remarks.map(({ text }) => text), ...status.notes] } };
   }
 
   async #unmount(): Promise<Answer> {

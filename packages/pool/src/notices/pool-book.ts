@@ -8,15 +8,15 @@
  * Each side merges both files, so commands work whether the pool is mounted or not.
  */
 import { closeSync } from "node:fs";
-import { open, readFile, rename, stat, writeFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { hostname } from "node:os";
-import { dirname } from "node:path";
 import { CfsError, shellWord, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { type Book, type NewTarget, Notifier, Sealer, type Source, type TargetState } from "@cfs/notices";
 import type { Config } from "../config.ts";
 import { lockLabel } from "../drives/drive.ts";
 import { bytePath } from "../paths.ts";
 import { refusal } from "../refusal.ts";
+import { replaceFile } from "../replace-file.ts";
 
 type Ending = "notices" | "notices-sent";
 
@@ -59,11 +59,7 @@ export class PoolBook {
   }
 
   async write(ending: Ending, book: Book): Promise<void> {
-    const file = `${this.#path}.${ending}`;
-    await writeFile(`${file}.new`, await this.sealer.seal(book), { mode: 0o600, flush: true });
-    await rename(`${file}.new`, file);
-    await using directory = await open(dirname(file));
-    await directory.sync();
+    await replaceFile(`${this.#path}.${ending}`, await this.sealer.seal(book));
   }
 }
 

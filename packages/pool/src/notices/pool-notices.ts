@@ -1,4 +1,5 @@
 /** Sends the notices of a mounted pool. It judges from memory, and wakes no drive. */
+import { collectorAdvice, unwatchedText } from "@cfs/api/disk-texts";
 import { Periodic, waitAtMost } from "@cfs/core";
 import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send } from "@cfs/notices";
 import type { Pool } from "../pool.ts";
@@ -16,6 +17,8 @@ function findingsOf(problems: readonly PoolProblem[]): Finding[] {
     ...one,
     level: isCritical ? "critical" : "warning",
     manual: "docs/operating/pool.md#when-something-fails",
+    // The trouble of a failing disk has not ended while its drive is missing or being rebuilt.
+    covers: one.code === "pool-drive" ? [keyOf({ ...one, code: "pool-disk" })] : [],
   }));
   const [worst, ...rest] = all.filter(({ level }) => level === "critical");
   if (worst === undefined) return all;
@@ -53,8 +56,19 @@ export class PoolNotices {
     this.#looks.start(0);
   }
 
+  /** The status has these as notes, because they do not endanger files. */
+  get remarks(): Finding[] {
+    return [...this.#unwatched, ...this.#failures];
+  }
+
+  get #unwatched(): Finding[] {
+    const text = `${unwatchedText("the pool")}; ${collectorAdvice}`;
+    const manual = "docs/operating/disks.md#when-the-collector-stops";
+    return this.#pool.disks.isUnwatched ? [{ ...bare, code: "disks-unwatched", subject: "", level: "warning", text, manual }] : [];
+  }
+
   /** The targets that fail. */
-  get failures(): Finding[] {
+  get #failures(): Finding[] {
     return this.notifier
       .list()
       .filter(({ error }) => error !== "")
@@ -77,9 +91,9 @@ export class PoolNotices {
   }
 
   async #judge(): Promise<readonly Finding[]> {
-    const { drives, catalog, commits, clock } = this.#pool;
+    const { drives, disks, catalog, commits, clock } = this.#pool;
     const states = drives.all.map(({ isOnline, record }) => [isOnline, record.isDamaged]);
-    const hints = [states, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
+    const hints = [states, disks.summary, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
     if (this.#judged?.hints !== hints || clock.monotonicMs() >= this.#judged.untilMs) {
       const findings = findingsOf((await poolProblems(this.#pool, { commits, job: this.#job() })).problems);
       this.#judged = { hints, findings, untilMs: clock.monotonicMs() + agesMsMax[findings.length === 0 ? "well" : "troubled"] };
@@ -92,9 +106,9 @@ export class PoolNotices {
     await this.#files.readInto(notifier);
     if (notifier.book.targets.rows.length > 0) await this.#keep();
     if (liveTargets(notifier.book).length === 0) return;
-    const own = await this.#judge();
+    const own = [...(await this.#judge()), ...this.#unwatched];
     const isServing = own.every(({ level }) => level !== "critical");
-    notifier.look({ findings: [...own, ...this.failures], endOf: () => "", isWell: own.length === 0, isServing });
+    notifier.look({ findings: [...own, ...this.#failures], endOf: () => "", isWell: own.length === 0, isServing });
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,6 @@
 /** The reasons of the verdict that come from what disks say about themselves. Pure. */
 import type { Disk, Drive, NodeDisks, Reason } from "@cfs/api";
-import { collectorAdvice, diskSuffix, isFailing, unwatchedText, wearText } from "@cfs/api/disk-texts";
+import { collectorAdvice, diskSuffix, isFailing, retiredDisks, unwatchedText, wearText } from "@cfs/api/disk-texts";
 import type { AutoDrain, ClusterDrives, NodeReports } from "@cfs/cluster";
 import { driveName } from "@cfs/drives";
 import type { Member } from "@cfs/drives";
@@ -63,8 +63,7 @@ export function diskReasons(drives: readonly DiskFacts[], leftDrives: readonly N
       );
   }
   for (const drive of leftDrives) {
-    const isInUse = ({ serial }: Disk): boolean => drives.some(({ disks }) => disks?.some((one) => one.serial === serial));
-    const bad = drive.disks?.filter((disk) => isFailing(disk) && disk.goneMs === 0 && !isInUse(disk)) ?? [];
+    const bad = retiredDisks(drive.disks ?? [], drives);
     if (bad.length === 0) continue;
     const text = `${driveName(drive, drives)} has left the cluster, and its failing disk is still in the machine${diskSuffix(bad)}`;
     retired.push(reason("drive-retired", text, { subject: drive.driveId, advice: `find it: ${locate(drive)}`, command: locate(drive) }));
