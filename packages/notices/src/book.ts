@@ -41,7 +41,10 @@ export interface Target extends Stamped {
   readonly id: number;
   readonly kind: Kind;
   readonly shown: string;
-  /** A text is a sealed route that this process cannot open. Null: the target was removed. */
+  /**
+   * A text is a sealed route that this process cannot open, or is empty after a restore. Null: the
+   * target was removed.
+   */
   readonly route: Route | string | null;
   readonly outcome: Outcome;
 }

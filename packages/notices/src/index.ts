@@ -1,4 +1,6 @@
 /** Notices: messages to an operator by mail and webhooks, for servers and pools. */
+export { blankBook, isBlank, outlinesOf } from "./blank-targets.ts";
+export type { TargetOutline } from "./blank-targets.ts";
 export { decodeBook, encodeBook, noticesFormat } from "./book-format.ts";
 export { emptyBook, keyOf, liveTargets } from "./book.ts";
 export type { Book, Trouble } from "./book.ts";

@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CfsError, isDefect, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { isBlank } from "./blank-targets.ts";
 import { emptyBook, liveTargets, mergeBooks, nextStamp, openTroubles, withRows } from "./book.ts";
 import type { Book, Kind, Route, Target, Trouble } from "./book.ts";
 import { failure } from "./failure.ts";
@@ -53,6 +54,7 @@ const closeWaitMs = 2_000;
 /** One lost heartbeat is no news. */
 const missedBeatsMax = 2;
 const lostKey = "the key that has sealed its address is lost";
+const notRestored = "a restore brings back neither its URL nor its password";
 
 /** A target that works again needs no news of its own failure. */
 const concerns = ({ key }: Target, { code, subject }: Trouble): boolean => code !== failingCode || subject !== key;
@@ -98,6 +100,10 @@ export class Notifier {
     return nextStamp(this.#book, wallMs(this.#parts.clock));
   }
 
+  get #addedTargets(): Target[] {
+    return liveTargets(this.#book).filter((one) => !isBlank(one));
+  }
+
   list(): TargetState[] {
     return liveTargets(this.#book).map((target) => {
       const { key: name, id, kind, shown: address, route, outcome } = target;
@@ -107,7 +113,7 @@ export class Notifier {
         kind,
         address,
         sentMs,
-        error: typeof route === "string" ? lostKey : outcome.error,
+        error: isBlank(target) ? notRestored : typeof route === "string" ? lostKey : outcome.error,
         waitingCount: this.#newsFor(target).length,
       };
     });
@@ -125,6 +131,7 @@ export class Notifier {
   #replacedBy({ name, replaces }: NewTarget): Target | undefined {
     const all = liveTargets(this.#book);
     const old = all.find(({ key }) => key === name);
+    if (old !== undefined && isBlank(old)) return undefined;
     if (old !== undefined && !replaces)
       throw new CfsError("EXISTS", `the target ${name} exists`, { details: { next: "to change it, add --replace" } });
     if (old === undefined && all.length >= targetsMax)
@@ -158,7 +165,7 @@ export class Notifier {
   remove(name: string): void {
     const [target, stamp] = [this.#named(name), this.#stamp];
     // Without a target nobody looks, so a later one would hear of ends that are long past.
-    const unwatched = liveTargets(this.#book).length === 1 ? openTroubles(this.#book) : [];
+    const unwatched = this.#addedTargets.every((one) => one === target) ? openTroubles(this.#book) : [];
     this.#book = withRows(this.#book, {
       targets: [{ ...target, stamp, route: null, shown: "", outcome: { stamp, sentMs: 0, error: "" } }],
       troubles: unwatched.map((one) => ({ ...one, stamp, end: { timeMs: 0, text: "" } })),
@@ -167,13 +174,15 @@ export class Notifier {
 
   #newsFor(target: Target): Trouble[] {
     const isNew = ({ sentTo, end, stamp }: Trouble): boolean => !sentTo.includes(target.id) && (end === null || stamp > target.id);
-    return target.kind === "heartbeat" ? [] : this.#book.troubles.rows.filter((one) => isNew(one) && concerns(target, one));
+    if (target.kind === "heartbeat" || isBlank(target)) return [];
+    return this.#book.troubles.rows.filter((one) => isNew(one) && concerns(target, one));
   }
 
   /** To be called every `lookMs`. It waits for no delivery. */
   look(view: View): void {
     const { clock } = this.#parts;
-    const [nowMs, targets] = [clock.monotonicMs(), liveTargets(this.#book)];
+    const [nowMs, targets] = [clock.monotonicMs(), this.#addedTargets];
+    if (targets.length === 0) return;
     // Another process has looked meanwhile, or nobody.
     if (nowMs - this.#lookedMs > 12 * lookMs) this.#watch = new TroubleWatch();
     const troubles = this.#watch.look(this.#book, view, wallMs(clock), Math.min(2 * lookMs, nowMs - this.#lookedMs));
@@ -229,6 +238,7 @@ export class Notifier {
   ): Promise<{ isSent: boolean; error: CfsError | null }> {
     const { clock, source, send = byNetwork(clock) } = this.#parts;
     try {
+      if (isBlank({ route })) throw failure(notRestored, "add the target again");
       if (route === null || typeof route === "string") throw failure(lostKey, "add the target again, with --replace");
       const message = write({ ...source(), ...(route.dashboard !== "" && { dashboard: route.dashboard }) });
       const error = await send(kind, route, message, this.#signal);

@@ -9,6 +9,8 @@ import type { InodeNumber } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import { openEngine, shownName } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeEngine, Ports } from "@cfs/engine";
+import { outlinesOf } from "@cfs/notices";
+import type { TargetOutline } from "@cfs/notices";
 import type { ConflictReport } from "@cfs/session/server";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
@@ -53,7 +55,8 @@ export async function openNodeService(parts: NodeServiceParts, options: ServiceO
   engine.others.onAway = (node) => nodeCalls.drop(node);
   stack.defer(followOwnDrives(engine, parts));
   const scratch = { drivePath: () => open[0]?.path ?? "", stateKeyOf: (path: string) => parts.keys.stateKeyOf(path) };
-  const tier = new TierHost({ ...parts, engine, clusterId, startedMs: options.startedMs, pool: parts.io.pool, ...scratch });
+  const noticeTargets = (): TargetOutline[] => outlinesOf(parts.notices.notifier.book);
+  const tier = new TierHost({ ...parts, engine, clusterId, startedMs: options.startedMs, pool: parts.io.pool, ...scratch, noticeTargets });
   atStop("the S3 tier", () => tier.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());

@@ -15,6 +15,7 @@ import { reportWhile, RosterTurns } from "@cfs/engine";
 import type { KvState } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
+import type { Head } from "./bucket/catalog.ts";
 import { newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { openingTier } from "./opening-tier.ts";
@@ -36,6 +37,8 @@ export interface TierHostParts {
   readonly stateKeyOf?: (directory: string) => Buffer | undefined;
   /** Where a drill may make its scratch directory. */
   readonly drivePath: () => string;
+  /** For the head, so that a restore can name them. */
+  readonly noticeTargets?: () => NonNullable<Head["noticeTargets"]>;
   /** The simulator cannot wait for modules to load, and has a bucket of its own. */
   readonly code?: typeof tierCode;
   readonly clock: Clock;

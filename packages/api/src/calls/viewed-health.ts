@@ -31,6 +31,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["worker-stopped", "a defect has stopped a background worker"],
   ["tier", "the S3 tier has trouble"],
   ["notice-fails", "notices do not reach a target"],
+  ["notices-not-restored", "the restore has not brought back the targets of notices"],
   ["schedule", "a schedule of snapshots fails"],
   ["cache-too-large", "a cache is too large"],
   ["discard-waits", "a discarded directory waits"],

@@ -20,7 +20,7 @@ function printTargets({ targets }: NoticeListReply, words: string, ui: Ui): void
       name,
       kind,
       shownText(address),
-      shownMoment(sentMs),
+      sentMs === 0 ? "never" : shownMoment(sentMs),
       error === "" ? ui.paint("green", `ok${waiting}`) : ui.paint("red", `fails${waiting}`),
     ];
   });

@@ -30,7 +30,7 @@ interface RepairFlags extends QuorumFlags {
 /** A server needs less for a restart, or to give up a request that hangs. */
 const silenceMsDefault = 30_000;
 
-function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: RestoreReport, ui: Ui): void {
+function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing, noticeTargets }: RestoreReport, ui: Ui): void {
   for (const { path, missingBytes, reason } of missing)
     ui.print(`${ui.paint("yellow", "!")} ${shownText(path)} lacks ${formatBytes(missingBytes)}: ${reason}`);
   ui.print(
@@ -42,6 +42,10 @@ function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: Restore
       : `files that lack data: ${formatCount(missing.length)}; reading these parts fails with EIO`,
   );
   ui.print(isCopy ? "this is a copy: it reads the bucket, and never changes it" : "the bucket belongs to the new cluster now");
+  if (noticeTargets.length === 0) return;
+  const names = shownText(noticeTargets.map(({ name }) => name).join(", "));
+  if (isCopy) ui.print(`the copy sends no notices; the original has these targets: ${names}`);
+  else ui.print(`${ui.paint("yellow", "!")} these targets get no notices until you add them again: ${names}; see: cfs admin notify list`);
 }
 
 function printNextSteps({ isCopy, ...options }: RestoreOptions, ui: Ui): void {

@@ -28,7 +28,7 @@ const columns: readonly Column<NoticeTarget>[] = [
   { title: "Name", kind: "name", cell: ({ name }) => shown(name) },
   { title: "Kind", cell: ({ kind }) => kindNames[kind] },
   { title: "To", kind: "name", cell: ({ address }) => shown(address) },
-  { title: "Last sent", cell: ({ sentMs }) => moment(sentMs) },
+  { title: "Last sent", cell: ({ sentMs }) => (sentMs === 0 ? "never" : moment(sentMs)) },
   { title: "State", kind: "name", cell: (target) => <State {...target} /> },
 ];
 

@@ -38,7 +38,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue" | "domain-down" | "drive-failing" | "drive-hot" | "drive-worn" | "drive-retired" | "disks-unwatched"
   | "replica-differs" | "numbers-low" | "writers-wait"
-  | "time-jumped" | "clock-wrong" | "notice-fails"
+  | "time-jumped" | "clock-wrong" | "notice-fails" | "notices-not-restored"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
@@ -180,6 +180,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "site-conflicts": { level: "warning", page: "sites.md#conflicts", command: "cfs admin site conflicts" },
   "site-skew": { level: "warning", page: "sites.md#clocks", command: "cfs doctor", story: lasting("the clocks of the sites of % agree again") },
   "notice-fails": { level: "warning", page: "notices.md#when-a-target-fails", command: "cfs admin notify list", story: lasting("no notice to % fails any more") },
+  "notices-not-restored": { level: "warning", page: "notices.md#after-a-restore", command: "cfs admin notify list", story: lasting("each target of the lost cluster was added again, or removed") },
   "time-jumped": { level: "note", page: "time.md#after-a-jump", command: "cfs admin time confirm", story: lasting("the time is no longer in doubt") },
   "clock-wrong": { level: "note", page: "time.md#one-wrong-clock", command: "cfs admin time show", story: unlessDown(lasting("the clock of server % is right again")) },
   "site-paused": { level: "note", page: "sites.md#watch-it", command: "cfs admin site resume" },

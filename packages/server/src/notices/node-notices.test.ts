@@ -15,6 +15,7 @@ import { noMajority } from "../admin/own-health.ts";
 import { reason } from "../admin/reasons.ts";
 import type { Scene } from "../admin/reasons.ts";
 import { NodeNotices } from "./node-notices.ts";
+import { writeBlankTargets } from "./notice-files.ts";
 import { senderOf } from "./verdict-view.ts";
 
 const context = { signal: new AbortController().signal, peer: "", isForwarded: false, identity: null };
@@ -204,4 +205,21 @@ test("a drive that takes no write stops no message, and gets the book later", as
   await bed.see(30, ...lost);
   bed.start(1);
   expect(await bed.see(60)).toEqual(["all is well"]);
+});
+
+test("the targets of a lost cluster get nothing, and are one warning until each is added or removed", async () => {
+  const bed = new Bed(2);
+  const outlines = Object.entries({ alive: "heartbeat", ops: "json" }).map(([name, kind]) => ({ name, kind, address: "there" }));
+  await writeBlankTargets([{ path: `${bed.base}/drive1` }], plainText, outlines);
+  bed.start(1);
+  await bed.see(400, ...lost);
+  expect([bed.node(1).notifier.counts, bed.node(1).notifier.book.troubles.rows]).toEqual([{ sent: 0, failed: 0 }, []]);
+  expect(bed.node(2).reasons.map(({ text }) => text)).toEqual([expect.stringMatching(/get no notices: alive, ops$/)]);
+  await expect(bed.node(1).calls.noticeTest({ name: "ops" }, context)).rejects.toThrow("a restore brings back neither");
+  await bed.add();
+  expect(await bed.see(240, ...bed.node(1).reasons)).toEqual([]);
+  expect(await bed.see(120, ...bed.node(1).reasons)).toEqual([expect.stringMatching(/^warning: since the restore .*: alive$/)]);
+  await bed.node(1).calls.noticeRemove({ name: "alive" }, context);
+  bed.start(2);
+  expect([await bed.see(60), bed.node(2).reasons]).toEqual([["all is well"], []]);
 });

@@ -8,7 +8,7 @@
 import { hostname } from "node:os";
 import type { AdminService, NoticeBook, NoticeListReply, Reason } from "@cfs/api";
 import { CfsError, Periodic, waitAtMost } from "@cfs/core";
-import { Copies, decodeBook, encodeBook, failingCode, liveTargets, lookMs, Notifier } from "@cfs/notices";
+import { Copies, decodeBook, encodeBook, failingCode, isBlank, liveTargets, lookMs, Notifier } from "@cfs/notices";
 import type { Send, Source } from "@cfs/notices";
 import type { Handlers } from "@cfs/rpc";
 import { reason } from "../admin/reasons.ts";
@@ -126,9 +126,10 @@ export class NodeNotices {
 
   /** For the verdict. */
   get reasons(): Reason[] {
-    return this.notifier
+    const blank = liveTargets(this.notifier.book).flatMap((one) => (isBlank(one) ? one.key : []));
+    const failing = this.notifier
       .list()
-      .filter(({ error }) => error !== "")
+      .filter(({ name, error }) => error !== "" && !blank.includes(name))
       .map(({ name: subject, error }) => {
         const command = `cfs admin notify test ${subject}`;
         return reason(failingCode, `notices do not reach ${subject}: ${error}`, {
@@ -137,6 +138,9 @@ export class NodeNotices {
           advice: `when that is corrected: ${command}`,
         });
       });
+    if (blank.length === 0) return failing;
+    const text = `since the restore from the bucket, these targets get no notices: ${blank.join(", ")}`;
+    return [...failing, reason("notices-not-restored", text, { advice: "add each again, or remove it; see: cfs admin notify list" })];
   }
 
   async #answer(work?: () => void | Promise<void>): Promise<NoticeListReply> {

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
-import { Copies, liveTargets, Sealer } from "@cfs/notices";
-import type { Book, Notifier } from "@cfs/notices";
+import { blankBook, Copies, encodeBook, liveTargets, Sealer } from "@cfs/notices";
+import type { Book, Notifier, TargetOutline } from "@cfs/notices";
 import type { TextCipher } from "@cfs/storage";
 import type { SecretPlace } from "../trust/authority-secret.ts";
 import { SealingKeys } from "../trust/key-secrets.ts";
@@ -28,6 +28,17 @@ export interface NoticeFilesParts {
 const fileName = "notices.json";
 /** Beyond any file that a server writes. */
 const fileBytesMax = 16 << 20;
+
+/** For a restore, before a server runs on the drives. */
+export async function writeBlankTargets(
+  drives: readonly { readonly path: string }[],
+  keys: TextCipher,
+  outlines: readonly TargetOutline[],
+): Promise<void> {
+  if (outlines.length === 0) return;
+  for (const file of drives.map(({ path }) => join(path, fileName)))
+    await writePrivate(file, keys.sealText(file, encodeBook(blankBook(outlines))));
+}
 
 export class NoticeFiles {
   readonly #parts: NoticeFilesParts;

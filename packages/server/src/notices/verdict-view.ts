@@ -11,7 +11,7 @@ const codes = (...all: readonly ReasonCode[]): readonly string[] => all;
 const losses = codes("drive-lost", "drive-failing", "drive-suspect", "drives-silent", "server-down", "server-silent", "domain-down");
 /** A loss leaves these behind for a while. */
 const aftermath = codes("data-degraded", "data-at-risk", "repair-waits", "server-behind", "no-spare-server", "state-copies", "not-checked");
-const passing = [...aftermath, ...codes("server-overloaded", "latency-missed", "site-lag", failingCode)];
+const passing = [...aftermath, ...codes("server-overloaded", "latency-missed", "site-lag", "notices-not-restored", failingCode)];
 /** Whichever server reports that nobody serves, and for whichever reason, it is one trouble. */
 const outage = { code: "no-majority", subject: "", level: "critical" } as const;
 

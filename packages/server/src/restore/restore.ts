@@ -8,6 +8,7 @@
 import { CfsError, systemClock, systemRandom } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { KvState } from "@cfs/namespace";
+import type { TargetOutline } from "@cfs/notices";
 import type { BucketAddress } from "@cfs/tier";
 import { Keyring, Knock, knockWaitMs, readOwner, setAt, unlock } from "@cfs/tier/bucket";
 import type { Bucket, ConsistentSet, Head } from "@cfs/tier/bucket";
@@ -15,6 +16,7 @@ import type { Job, MissingFile } from "@cfs/tier/recovery";
 import { becomeOwner, filesWithGaps, findGaps, openBucket, SetLoader } from "@cfs/tier/recovery";
 import { checkMachine } from "../main.ts";
 import type { ServerOptions } from "../main.ts";
+import { writeBlankTargets } from "../notices/notice-files.ts";
 import { serveReadOnly } from "./read-only-phase.ts";
 import type { ReadOnlyPhase } from "./read-only-phase.ts";
 import { checkDirectories, RestoredDrives } from "./restored-drives.ts";
@@ -52,6 +54,8 @@ export interface RestoreReport {
   readonly isCopy: boolean;
   readonly isResumed: boolean;
   readonly missing: readonly MissingFile[];
+  /** Those of the cluster that wrote the bucket. The new one sends to none of them. */
+  readonly noticeTargets: readonly TargetOutline[];
 }
 
 interface Opened {
@@ -109,11 +113,14 @@ export async function restore(options: RestoreOptions, job: Job): Promise<Restor
   const missing = await filesWithGaps(shards, await findGaps(bucket, shards, options.isThorough, job), job);
   const state = isCopy ? "reading" : "active";
   await target.adopt(loader, { url, endpoint, revision: 0, dataKeys: source.dataKeys, options: head.options, state });
+  const { noticeTargets = [] } = head;
+  // A warning would ask for the original's heartbeat, and the copy would then hide its death.
+  if (!isCopy) await writeBlankTargets(target.drives.list, target.keys, noticeTargets);
   await mustStaySilent();
   if (!isCopy) await takeOver(bucket, { ...source, isForced: options.silenceMs === null }, target, mark);
   await target.complete((await phase?.end()) ?? []);
   const { inodes: inodeCount, allocatedBytes: dataBytes } = sumOf(shards.map((space) => new KvState(space).usage()));
-  return { clusterId: target.drives.clusterId, timeMs: set.timeMs, inodeCount, dataBytes, isCopy, isResumed, missing };
+  return { clusterId: target.drives.clusterId, timeMs: set.timeMs, inodeCount, dataBytes, isCopy, isResumed, missing, noticeTargets };
 }
 
 /**

@@ -64,6 +64,8 @@ export interface Head {
   /** The newest is the last. */
   readonly sets: readonly ConsistentSet[];
   readonly drill: DrillResult | null;
+  /** Who gets the notices of the cluster, without secrets. Earlier releases have not stored it. */
+  readonly noticeTargets?: readonly { readonly name: string; readonly kind: string; readonly address: string }[];
 }
 
 /**

@@ -5,6 +5,7 @@
  * At a cut no transaction is open, and all nodes hold their proposals back. So a set has a change
  * only together with all changes that any mount could have seen before it was sent.
  */
+import { isDeepStrictEqual } from "node:util";
 import { assert, CfsError, earliestMs, latestMs } from "@cfs/core";
 import { RosterTurns, sumOf } from "@cfs/engine";
 import { isSnapshotDue, retained } from "../bucket/catalog.ts";
@@ -111,7 +112,10 @@ export class SetKeeper {
     const isCheckDue = this.head === null || this.problem !== null || clock.monotonicMs() - this.#checkedMs > headCheckMs;
     const isHeadStale =
       this.head !== null &&
-      (this.isStampDue || this.head.drill !== this.drill || this.#retained(this.head.sets).length < this.head.sets.length);
+      (this.isStampDue ||
+        this.head.drill !== this.drill ||
+        !isDeepStrictEqual(this.head.noticeTargets ?? [], this.#noticeTargets) ||
+        this.#retained(this.head.sets).length < this.head.sets.length);
     if (isCurrent && !isCheckDue && !isHeadStale) return;
     await tier.mustOwn();
     if (isCheckDue) await this.#checkHead();
@@ -216,6 +220,10 @@ export class SetKeeper {
     [this.mark, this.safeMs, this.#base] = [withStamp(sumOf(marks)), timeMs, "streams"];
   }
 
+  get #noticeTargets(): NonNullable<Head["noticeTargets"]> {
+    return this.#node.tier.host.noticeTargets?.() ?? [];
+  }
+
   #retained(sets: readonly ConsistentSet[]): ConsistentSet[] {
     const { clock, settings } = this.#node.tier;
     return retained(sets, earliestMs(clock), settings.options.retentionMs, latestMs(clock));
@@ -237,6 +245,7 @@ export class SetKeeper {
       options: tier.settings.options,
       sets,
       drill: this.drill,
+      noticeTargets: this.#noticeTargets,
     };
     // The upload may have taken hours.
     await tier.mustOwn();
