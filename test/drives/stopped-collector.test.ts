@@ -8,7 +8,7 @@ import { whySkipped } from "../settings.ts";
 const patiently = { timeout: 90_000, interval: 2_000 };
 
 test.skipIf(whySkipped("a stopped collector") !== null)(
-  "the warning outlasts a restart, and cfs disks off ends it",
+  "the warning outlasts a restart, and cfs disks ignore ends it",
   { timeout: 300_000 },
   async () => {
     using disks = new FakeDisks();
@@ -27,8 +27,8 @@ test.skipIf(whySkipped("a stopped collector") !== null)(
       // As the server leaves it after an hour without a run.
       await writeFile(file, (await readFile(file, "utf8")).replace('"host":', '"collector":"stopped","host":'));
       await cluster.restart(node);
-      await expect.poll(status, patiently).toMatch(/nothing has read the health of the disks of server 1 [^]*cfs disks off/);
-      await cluster.cfsMust(["disks", "off"]);
+      await expect.poll(status, patiently).toMatch(/nothing has read the health of the disks of server 1 [^]*cfs disks ignore/);
+      await cluster.cfsMust(["disks", "ignore"]);
       await expect.poll(status, patiently).toMatch(/^(?![^]*nothing has read)[^]*without redundancy/);
     });
   },

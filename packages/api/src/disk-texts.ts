@@ -9,7 +9,7 @@ const namedDisksMax = 3;
 
 export const collectorCommand = "systemctl status cfs-disks.timer cfs-disks.service";
 /** For a collector that has stopped. */
-export const collectorAdvice: string = `see: ${collectorCommand}; to do without the check, run as root: cfs disks off`;
+export const collectorAdvice: string = `see: ${collectorCommand}; to do without the check, run as root: cfs disks ignore`;
 
 export const unwatchedText = (whose: string): string =>
   `nothing has read the health of the disks of ${whose} for over an hour, so a failing disk gives no warning`;

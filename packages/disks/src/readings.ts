@@ -3,7 +3,7 @@
  *
  *     /run/cfs-disks/health.json   { "format": 1, "collectedMs": N, "readings": [Reading, …] }
  *
- * After `cfs disks off` it has no readings, and `"isOff": true`.
+ * After `cfs disks ignore` it has no readings, and `"isOff": true`.
  *
  * Invariant: a reading counts only for the disk with its key, never for the heir of its name.
  */

@@ -34,12 +34,12 @@ export function disksCommand(ui: Ui): Command {
     const switchedCount = await asRoot("lights", serveLightRequests);
     ui.result({ switchedCount }, () => ui.print(`switched ${counted(switchedCount, "light")}`));
   });
-  const off = newCommand({
-    name: "off",
+  const ignore = newCommand({
+    name: "ignore",
     description: "tell this machine's servers and pools that nobody reads the health of its disks any more",
-    examples: [["systemctl mask --now cfs-disks.timer && cfs disks off", "ends the warning disks-unwatched"]],
+    examples: [["systemctl mask --now cfs-disks.timer && cfs disks ignore", "ends the warning disks-unwatched"]],
   }).action(async () => {
-    await asRoot("off", (root) => noteCollectorOff({ root, clock: systemClock() }));
+    await asRoot("ignore", (root) => noteCollectorOff({ root, clock: systemClock() }));
     ui.result({ isOff: true }, () => ui.print("cfs expects no check of this machine's disks, until the next cfs disks collect"));
   });
   return newCommand({
@@ -49,5 +49,5 @@ export function disksCommand(ui: Ui): Command {
   })
     .addCommand(collect)
     .addCommand(lights)
-    .addCommand(off);
+    .addCommand(ignore);
 }

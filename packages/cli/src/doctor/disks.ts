@@ -11,7 +11,7 @@ export interface DiskFacts {
   readonly hasSmartctl: boolean;
   /** Of the last run of the collector; null without one. */
   readonly ageMs: number | null;
-  /** By `cfs disks off`. */
+  /** By `cfs disks ignore`. */
   readonly isOff?: boolean;
   /** The collector starts with the server. */
   readonly isServerRunning: boolean;

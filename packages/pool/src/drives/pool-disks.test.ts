@@ -93,7 +93,7 @@ test("new figures read no label, and are written only at the stop", async () => 
 test("a collector that has stopped is a note with a notice, until it is switched off", async () => {
   const { fake, pool, notices, see } = await openBed();
   expect([await see(3_500, 500_000), await see(240)]).toEqual([[], [expect.stringMatching(/^warning: nothing has read/)]]);
-  expect(notices.remarks[0]?.text).toContain("cfs disks off");
+  expect(notices.remarks[0]?.text).toContain("cfs disks ignore");
   await noteCollectorOff({ root: fake.root, clock: pool.clock });
   expect(await see(60)).toEqual(["all is well"]);
 });

@@ -146,7 +146,7 @@ test("the stopped collectors of 40 servers give two messages", async () => {
   const records = numbers(41).map((node) => ({ node, version: 1, host: `n${node}`, drives: [], collector: "stopped" as const }));
   const members = records.slice(1);
   expect(await bed.see(60, ...collectorReasons(records, members))).toEqual([expect.stringMatching(/^warning: nothing has read/)]);
-  expect(bed.inbox.messages[0]?.text).toMatch(/servers 2 \(n2\), .* and 35 more[^]*cfs disks off\n {2}next: systemctl status/);
+  expect(bed.inbox.messages[0]?.text).toMatch(/servers 2 \(n2\), .* and 35 more[^]*cfs disks ignore\n {2}next: systemctl status/);
   expect(await bed.see(60, ...collectorReasons(records.slice(30), members))).toEqual([]);
   const off = records.map((one) => ({ ...one, collector: "off" as const }));
   expect(await bed.see(60, ...collectorReasons(off, members))).toEqual(["all is well"]);
