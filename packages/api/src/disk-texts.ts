@@ -7,6 +7,13 @@ export const staleHealthMs = 3_600_000;
 const wornPercent = 90;
 const namedDisksMax = 3;
 
+export const collectorCommand = "systemctl status cfs-disks.timer cfs-disks.service";
+/** For a collector that has stopped. */
+export const collectorAdvice: string = `see: ${collectorCommand}; to do without the check, run as root: cfs disks ignore`;
+
+export const unwatchedText = (whose: string): string =>
+  `nothing has read the health of the disks of ${whose} for over an hour, so a failing disk gives no warning`;
+
 export const isFailing = ({ health }: Disk): boolean => health !== null && health.failure !== "";
 
 /** Signs of age that announce no failure yet; empty without any. */
@@ -27,6 +34,12 @@ export function conditionOf(disk: Disk): "gone" | "failing" | "hot" | "worn" | "
 export function disksToPull(disks: readonly Disk[]): readonly Disk[] {
   const bad = disks.filter((disk) => isFailing(disk) || disk.goneMs > 0);
   return bad.length > 0 ? bad : disks;
+}
+
+/** Of the disks of a drive that has left, the failing ones that somebody must still pull. */
+export function retiredDisks(disks: readonly Disk[], drives: readonly { readonly disks?: readonly Disk[] }[]): Disk[] {
+  const isInUse = ({ serial }: Disk): boolean => drives.some((drive) => drive.disks?.some((one) => one.serial === serial));
+  return disks.filter((disk) => isFailing(disk) && disk.goneMs === 0 && !isInUse(disk));
 }
 
 export function diskName({ device, model, serial }: Disk): string {

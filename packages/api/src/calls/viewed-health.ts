@@ -15,7 +15,7 @@ const plainKinds = words(`
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
   server-loses-packets
   drive-lost drive-suspect drive-full space-low data-degraded data-at-risk no-spare-server no-redundancy scrub-overdue replica-differs
-  safety-or-space space-unmatched drive-failing drive-hot drive-worn drive-retired
+  safety-or-space space-unmatched drive-failing drive-hot drive-worn drive-retired disks-unwatched
   writers-wait class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
@@ -31,6 +31,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["worker-stopped", "a defect has stopped a background worker"],
   ["tier", "the S3 tier has trouble"],
   ["notice-fails", "notices do not reach a target"],
+  ["notices-not-restored", "the restore has not brought back the targets of notices"],
   ["schedule", "a schedule of snapshots fails"],
   ["cache-too-large", "a cache is too large"],
   ["discard-waits", "a discarded directory waits"],
