@@ -218,9 +218,17 @@ export class SegmentWork implements WorkView {
     const bySettings = { ...rewriting, isTroubled: () => isTroubled() || !shards.team.isWhole };
     this.deduper = new Deduper({ ...bySettings, packer, figures, logger });
     this.recompressor = new Recompressor({ ...bySettings, packer, rates, walk, deduper: this.deduper, logger });
-    const rate = new RateLimit(clock, () => rebuildBytesPerSecond * moveShare);
+    this.mover = this.#newMover(rebuildBytesPerSecond * moveShare);
+  }
+
+  #newMover(bytesPerSecond: number): Mover {
+    const { shards, table, workers, clock, logger } = this.#parts;
+    const { goals, compactor, references, finder, healer, writer } = this;
+    // A cheaper code can free the space that a re-encoding waits for.
+    const isTroubled = (): boolean => (healer.progress !== null && !healer.isWaitingForSpace) || !shards.team.isWhole;
     const [hasOwnCodes, isStopped] = [() => healer.census.hasOwnCodes || writer.hasOwnCodes, () => workers().mover.isStopped];
-    this.mover = new Mover({ ...bySettings, finder, references: walk, rate, hasOwnCodes, isStopped, logger });
+    const [store, rate] = [table.segments, new RateLimit(clock, () => bytesPerSecond)];
+    return new Mover({ shards, store, goals, compactor, references, finder, rate, isTroubled, hasOwnCodes, isStopped, clock, logger });
   }
 
   #newStamp(id: SegmentId): string | undefined {

@@ -1,6 +1,6 @@
 /** Codes and classes on a real engine, judged by its segments and the content of all files. */
 import { randomBytes } from "node:crypto";
-import { CfsError, codeText, rootInode, silentLogger } from "@cfs/core";
+import { CfsError, codeText, progressOf, rootInode, silentLogger } from "@cfs/core";
 import type { InodeNumber, StorageSetting } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
@@ -73,6 +73,20 @@ test.each([
   expect(segments.reduce((sum, { k, m, fragmentBytes }) => sum + (k + m) * (fragmentBytes + 4096), 0)).toBeLessThan(costMax * 16 * mib);
   await t.after(hourSec);
   expect(t.mover.figures).toEqual({ waitingBytes: 0, dueBytes: 0, blockedBytes: 0, movedBytes: 16 * mib });
+});
+
+test("a re-encoding holds the mover back, unless it waits for the space that the mover would free", async () => {
+  await using bed = await EngineBed.start({ driveCount: 11 });
+  const { engine, work } = bed;
+  const codes = async () => (await bed.segments()).flatMap((one) => (one.liveBytes > 0 ? codeText(one) : [])).join();
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: mib, bytes: randomBytes(mib) });
+  vi.spyOn(work.healer, "progress", "get").mockReturnValue(progressOf(0, mib, 0));
+  await engine.storage.set(rootInode, "/", wide);
+  await expect.poll(() => work.mover.figures.dueBytes, soon).toBe(mib);
+  await work.mover.step();
+  expect(await codes()).toBe("4+2");
+  vi.spyOn(work.compactor, "hasSpaceFor").mockReturnValue(false);
+  await expect.poll(codes, soon).toBe("8+2");
 });
 
 test("a file system of an older release keeps 4+2 until somebody chooses", async () => {

@@ -128,6 +128,12 @@ export class Healer {
     return progressOf(doneBytes, remainingBytes, this.#parts.clock.monotonicMs() - this.#work.beganMs);
   }
 
+  /** All that is left is a re-encoding, and the drives are too full for it. */
+  get isWaitingForSpace(): boolean {
+    const { moveBytes, degradedBytes } = this.#census;
+    return moveBytes + degradedBytes === 0 && !this.#parts.compactor.hasSpace;
+  }
+
   #noteChanges(): void {
     const { planner, detours } = this.#parts.store;
     if (planner === this.#seen.planner && detours === this.#seen.detours) return;
