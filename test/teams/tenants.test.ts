@@ -67,6 +67,7 @@ async function expectRequestsRefused({ remote, ways }: ConnectedVfs, { own, ownF
     () => snapshot.fetchInode(otherFile, true),
     () => snapshot.fetchDirectory(rootInode, 0, 10, true),
     () => snapshot.read(otherFile, 0, 10),
+    () => snapshot.fetchPlan(otherFile, 0, large.length),
   ];
   for (const ask of questions) await expect(ask(), String(ask)).rejects.toThrow(stale);
   const closed = [

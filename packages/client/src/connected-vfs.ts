@@ -229,7 +229,11 @@ function openVfs(
   parts.remote.frontReport = () => ({ host: meter.now, gateway: gateway ?? null });
   if (cache) parts.remote.cacheReport = () => ({ ...cache.status, hasTrouble: cache.status.trouble !== "" });
   const vfs = new CachedVfs({ ...parts, reader, cache, isShared: isAlone !== true }, local ? settingsWithCache(settings, local) : settings);
-  return { vfs, cache: cache ?? null, snapshotOptions: { cache, extraBytes: local && memoryOf(local).snapshotBytes } };
+  return {
+    vfs,
+    cache: cache ?? null,
+    snapshotOptions: { cache, reader: parts.reader, extraBytes: local && memoryOf(local).snapshotBytes },
+  };
 }
 
 /**

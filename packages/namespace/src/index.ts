@@ -201,7 +201,7 @@ export { mayNameDirectory, mayNeedOthers } from "./transaction/needs-others.ts";
 export { mayJoinSeries, rulesOfSeries, seriesCountMaxOf, transactSeries } from "./transaction/series.ts";
 export { namedRecords, planChain } from "./transaction/chain-plan.ts";
 export type { ChainPlan, PlannedTransaction } from "./transaction/chain-plan.ts";
-export { rulesWithChains, rulesWithStreams } from "./rules-version.ts";
+export { rulesWithChains, rulesWithStreams, rulesWithViewPlans } from "./rules-version.ts";
 export { complete, giveUp, homeShardOf, prepareChain, settle, transact, withoutVia } from "./transaction/transact.ts";
 export type { Answer, Ask, Course, Fate, Transacted, TransactParts } from "./transaction/transact.ts";
 export {

@@ -111,6 +111,8 @@ export const rulesWithSharedWork: number = 11;
 export const rulesWithChains: number = 11;
 /** Servers give open allotments, and all nodes store the large segments of streams. */
 export const rulesWithStreams: number = 11;
+/** Servers give read plans for files in snapshots. */
+export const rulesWithViewPlans: number = 11;
 /** Quotas count large attributes, many names and the trash. A schedule can have `resumesMs`. */
 export const rulesWithFullCharges: number = 11;
 /** The first version in which commands queue the work of the S3 tier. */

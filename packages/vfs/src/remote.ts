@@ -295,6 +295,8 @@ export interface Remote extends Partial<QuotaRemote> {
 export interface FileVersion {
   readonly ino: InodeNumber;
   readonly seq: number;
+  /** Only for a file in a snapshot. */
+  readonly cut?: number;
   readonly inode?: { readonly sizeBytes: number } | null;
 }
 

@@ -8,8 +8,8 @@
  */
 import { CfsError } from "@cfs/core";
 import type { FuseReads } from "@cfs/native";
-import type { PlannedSegment, StoredPiece } from "@cfs/session";
-import type { SessionClient } from "@cfs/session/client";
+import type { PlannedSegment, PlanPiece, PlanStride, StoredPiece } from "@cfs/session";
+import type { SessionClient, ViewQueries } from "@cfs/session/client";
 import { cutViews, FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
 import type { DataReader, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
@@ -22,11 +22,17 @@ import type { PlanWindow } from "./plan-cache.ts";
 import { piecesOf, readPieces } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
 import { ReadAhead, readAheadBytesMax } from "./read-ahead.ts";
+import { SmallReads } from "./small-reads.ts";
 import { StrideAhead } from "./stride-ahead.ts";
 import type { FetchedSpans, Span } from "./stride-ahead.ts";
 
+type Server = Pick<ViewQueries, "read" | "fetchPlan">;
+
 export interface DirectReadsParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "sharesWork" | "leaseLeftMs" | "welcomeCount">;
+  readonly remote: Server &
+    Pick<SessionClient, "clusterId" | "hasOthers" | "sharesWork" | "plansViews" | "shortestTripMs" | "leaseLeftMs" | "welcomeCount"> & {
+      viewAt(cut: number): Server;
+    };
   /** Memory for the read-ahead. Default: by the memory of the process. */
   readonly aheadBytesMax?: number;
   /** HOST:PORT at which a single server is reached. Default: it reads streams for the mount. */
@@ -40,6 +46,7 @@ export class DirectReads implements DataReader {
   readonly #reading: PlannedReadParts;
   readonly #ahead: ReadAhead;
   readonly #strides: StrideAhead;
+  readonly #small: SmallReads;
   readonly #pace: ReadPace;
   #native: NativeReads | null = null;
   #welcomeCount = 0;
@@ -53,7 +60,8 @@ export class DirectReads implements DataReader {
     const pace = (this.#pace = new ReadPace(clock));
     this.#parts = parts;
     this.#source = new NodeFragments(parts, remote.clusterId, () => (remote.hasOthers ? undefined : parts.singleAddress));
-    this.#plans = new PlanCache({ clock, fetchPlan: (...range) => remote.fetchPlan(...range) });
+    this.#plans = new PlanCache({ clock, fetchPlan: (...range) => this.#fetchPlan(...range) });
+    this.#small = new SmallReads(remote);
     const reader = new FragmentReader<PlannedSegment>({
       source: this.#source,
       codec: nativeCodec,
@@ -70,7 +78,7 @@ export class DirectReads implements DataReader {
       {
         plan: (version, offsetBytes) => void this.#plans.use(version, offsetBytes, windowBytes),
         fetch: (...stretch) => this.#fetchStretch(...stretch),
-        lend: (...stretch) => this.#native?.lend(...stretch) ?? null,
+        lend: (version, ...stretch) => this.#nativeFor(version)?.lend(version, ...stretch) ?? null,
         clock,
       },
       aheadBytesMax,
@@ -104,6 +112,11 @@ export class DirectReads implements DataReader {
     // again.
     if (this.#welcomeCount !== remote.welcomeCount) for (const part of [this.#plans, this.#ahead]) part.clear();
     this.#welcomeCount = remote.welcomeCount;
+    if (remote.hasOthers && this.#small.takes(version, offsetBytes, lengthBytes))
+      return this.#small.read(
+        () => this.#readWhole(version, lengthBytes, wait),
+        () => this.#readServed(version, 0, lengthBytes, wait),
+      );
     this.#native?.reportProgress();
     const isDirect = remote.hasOthers || this.#parts.singleAddress !== undefined;
     const streamed = isDirect ? this.#ahead.read(version, offsetBytes, lengthBytes) : null;
@@ -116,27 +129,57 @@ export class DirectReads implements DataReader {
     });
   }
 
+  #serverOf({ cut }: FileVersion): Server {
+    return cut === undefined ? this.#parts.remote : this.#parts.remote.viewAt(cut);
+  }
+
+  /** Only live files get permits. */
+  #nativeFor({ cut }: FileVersion): NativeReads | null {
+    return cut === undefined ? this.#native : null;
+  }
+
+  #fetchPlan(version: FileVersion, offsetBytes: number, lengthBytes: number, stride?: PlanStride): Promise<readonly PlanPiece[]> {
+    if (version.cut !== undefined && !this.#parts.remote.plansViews) return Promise.resolve([]);
+    return this.#serverOf(version).fetchPlan(version.ino, offsetBytes, lengthBytes, stride);
+  }
+
+  #readServed(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    return this.#serverOf(version).read(version.ino, offsetBytes, lengthBytes, wait);
+  }
+
   #readNow(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
-    const { remote } = this.#parts;
-    if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
+    if (!this.#parts.remote.hasOthers) return this.#readServed(version, offsetBytes, lengthBytes, wait);
     return this.#readIn(this.#plans.use(version, offsetBytes, lengthBytes), offsetBytes, lengthBytes, wait);
   }
 
   async #readIn(window: PlanWindow, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
-    const { remote, logger } = this.#parts;
-    const { ino } = window.version;
+    const { version } = window;
     const plan = window.plan instanceof Promise ? await untilInterrupted(window.plan, wait) : window.plan;
     const pieces = plan === null ? null : piecesOf(plan, offsetBytes - window.beginBytes, lengthBytes);
-    if (pieces === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
+    const result = pieces && (await this.#readDirectly(version, pieces, lengthBytes));
+    if (pieces !== null && result === null) this.#plans.discard(window);
+    if (result === null) return this.#readServed(version, offsetBytes, lengthBytes, wait);
+    if (lengthBytes <= nativeReadBytesMax) this.#nativeFor(version)?.learn(window, plan ?? [], offsetBytes);
+    return result;
+  }
+
+  /** Nobody will use its plan again, so that is not kept. */
+  async #readWhole(version: FileVersion, sizeBytes: number, wait?: VfsWait): Promise<ReadResult | null> {
+    // The read at the serving node reports the reason.
+    const planning = this.#fetchPlan(version, 0, sizeBytes).catch(() => []);
+    const pieces = piecesOf(await untilInterrupted(planning, wait), 0, sizeBytes);
+    return pieces && this.#readDirectly(version, pieces, sizeBytes);
+  }
+
+  /** Null after a failure. */
+  async #readDirectly({ ino }: FileVersion, pieces: readonly StoredPiece[], lengthBytes: number): Promise<ReadResult | null> {
     try {
       const range = await readPieces(this.#reading, pieces);
-      if (lengthBytes <= nativeReadBytesMax) this.#native?.learn(window, plan ?? [], offsetBytes);
       this.readBytes += lengthBytes;
       return { lengthBytes, parts: range.parts, release: () => range.release() };
     } catch (reason) {
-      logger.debug("a direct read failed; the mount asks the serving node", { ino, offsetBytes, reason: CfsError.from(reason).message });
-      this.#plans.discard(window);
-      return remote.read(ino, offsetBytes, lengthBytes, wait);
+      this.#parts.logger.debug("a direct read failed; the mount asks the serving node", { ino, reason: CfsError.from(reason).message });
+      return null;
     }
   }
 
@@ -153,7 +196,7 @@ export class DirectReads implements DataReader {
     const stride = { strideBytes: (spans[1]?.offsetBytes ?? firstBytes + lengthBytes) - firstBytes, count: spans.length };
     const isEven =
       stride.strideBytes >= lengthBytes && spans.every(({ offsetBytes }, at) => offsetBytes === firstBytes + at * stride.strideBytes);
-    const own = isEven && remote.sharesWork ? await remote.fetchPlan(version.ino, firstBytes, lengthBytes, stride).catch(() => []) : [];
+    const own = isEven && remote.sharesWork ? await this.#fetchPlan(version, firstBytes, lengthBytes, stride).catch(() => []) : [];
     return Promise.all(
       spans.map(
         async ({ offsetBytes }, at) =>
@@ -173,7 +216,7 @@ export class DirectReads implements DataReader {
         planned.flatMap((pieces) => pieces ?? []),
       ).catch(() => null),
       ...spans.map(async ({ offsetBytes, lengthBytes }, at) =>
-        planned[at] === null ? remote.read(version.ino, offsetBytes, lengthBytes).catch(() => null) : null,
+        planned[at] === null ? this.#readServed(version, offsetBytes, lengthBytes).catch(() => null) : null,
       ),
     ]);
     let directBytes = 0;

@@ -4,13 +4,13 @@
  * Invariant: a plan is used only with the version of the file for which it was asked. The vfs has
  * another version after each change of its own, and after another mount could change the file.
  */
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import type { PlanPiece } from "@cfs/session";
 import type { FileVersion } from "@cfs/vfs";
 
 export interface PlanCacheParts {
   /** The server answers after all commands that were sent before. */
-  readonly fetchPlan: (ino: InodeNumber, offsetBytes: number, lengthBytes: number) => Promise<readonly PlanPiece[]>;
+  readonly fetchPlan: (version: FileVersion, offsetBytes: number, lengthBytes: number) => Promise<readonly PlanPiece[]>;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
@@ -30,7 +30,7 @@ export const windowBytes: number = 8 << 20;
 const overlapBytes = 1 << 20;
 const windowsMax = 512;
 /** A plan costs a round trip. That pays for one large read, or after a few small ones. */
-const costBytesMin = 512 << 10;
+export const costBytesMin: number = 512 << 10;
 const readCostBytesMin = 128 << 10;
 /** Data moves from the log to segments, and nodes come back. A new plan shows that. */
 const lifeMs = 60_000;
@@ -51,7 +51,7 @@ export class PlanCache {
     const window = this.#windowAt(version, Math.floor(offsetBytes / windowBytes));
     window.costBytes += Math.max(lengthBytes, readCostBytesMin);
     if (window.plan !== null || window.costBytes < costBytesMin) return window;
-    window.plan = this.#parts.fetchPlan(version.ino, window.beginBytes, windowBytes + overlapBytes).then(
+    window.plan = this.#parts.fetchPlan(version, window.beginBytes, windowBytes + overlapBytes).then(
       (plan) => (window.plan = plan),
       // The read at the serving node reports the reason.
       () => this.discard(window),
@@ -70,7 +70,7 @@ export class PlanCache {
   }
 
   #windowAt(version: FileVersion, index: number): PlanWindow {
-    const key = `${version.ino}/${index}`;
+    const key = `${version.cut}/${version.ino}/${index}`;
     const nowMs = this.#parts.clock.monotonicMs();
     const known = this.#windows.get(key);
     if (known?.version === version && known.seq === version.seq && nowMs < known.untilMs) return known;

@@ -14,6 +14,7 @@ import { fragmentBlockBytes } from "@cfs/storage/reading";
 import type { FileVersion } from "@cfs/vfs";
 import type { BlockLinksParts } from "../direct/block-links.ts";
 import { DirectReads } from "../direct/direct-reads.ts";
+import type { DirectReadsParts } from "../direct/direct-reads.ts";
 import { piecesOf } from "../direct/planned-read.ts";
 
 export interface BedNode {
@@ -133,20 +134,17 @@ export class ThreadBed {
 
   newReader(isSingle = false): DirectReads {
     const content = this.#content;
-    const remote = { clusterId, hasOthers: !isSingle, sharesWork: true, leaseLeftMs: 1_000, welcomeCount: 0 };
-    const reader = new DirectReads({
-      ...this.linkParts,
-      singleAddress: this.nodes[0]?.address,
-      remote: {
-        ...remote,
-        fetchPlan: async (_, offsetBytes, lengthBytes) =>
-          piecesOf(this.#pieces, offsetBytes, Math.min(lengthBytes, content.length - offsetBytes)) ?? [],
-        read: async (_, offsetBytes, lengthBytes) => {
-          this.servedBytes += lengthBytes;
-          return { lengthBytes, parts: [content.subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
-        },
+    const facts = { clusterId, hasOthers: !isSingle, sharesWork: true, plansViews: true, leaseLeftMs: 1_000, welcomeCount: 0 };
+    const server: ReturnType<DirectReadsParts["remote"]["viewAt"]> = {
+      fetchPlan: async (_, offsetBytes, lengthBytes) =>
+        piecesOf(this.#pieces, offsetBytes, Math.min(lengthBytes, content.length - offsetBytes)) ?? [],
+      read: async (_, offsetBytes, lengthBytes) => {
+        this.servedBytes += lengthBytes;
+        return { lengthBytes, parts: [content.subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
       },
-    });
+    };
+    const remote = { ...facts, ...server, shortestTripMs: 1, viewAt: () => server };
+    const reader = new DirectReads({ ...this.linkParts, singleAddress: this.nodes[0]?.address, remote });
     return this.#stack.adopt(reader, () => reader.close());
   }
 

@@ -10,6 +10,7 @@ import {
   rulesWithStamps,
   rulesWithStreams,
   rulesWithTraces,
+  rulesWithViewPlans,
   rulesWithWasteLists,
   shardOf,
 } from "@cfs/namespace";
@@ -35,9 +36,13 @@ export abstract class ClusterFacts extends SessionQueries {
   hasChains = false;
   /** All servers give open allotments. */
   takesStreams = false;
+  /** All servers give read plans for files in snapshots. */
+  plansViews: boolean = false;
   #knowsRootFiles = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
+  /** Of the pings since the last welcome. */
+  shortestTripMs: number = Infinity;
   readonly #names: NameRequests = new NameRequests({
     ask: (request) => this.ask(request),
     shardOf: (ino) => shardOf(ino, this.placement.shardCount),
@@ -48,11 +53,13 @@ export abstract class ClusterFacts extends SessionQueries {
 
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.welcomeCount++;
+    this.shortestTripMs = Infinity;
     this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
     this.sharesWork = rulesVersion >= rulesWithSharedWork;
     this.takesStreams = rulesVersion >= rulesWithStreams;
+    this.plansViews = rulesVersion >= rulesWithViewPlans;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
     this.clusterId = clusterId;
     this.placement = placement;
@@ -77,6 +84,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
     this.hasChains ||= rulesVersion >= rulesWithChains;
     this.takesStreams ||= rulesVersion >= rulesWithStreams;
+    this.plansViews ||= rulesVersion >= rulesWithViewPlans;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;
     this.honorsViewHolds ||= rulesVersion >= rulesWithViewHolds;
   }

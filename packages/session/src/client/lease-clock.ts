@@ -20,8 +20,11 @@ export class LeaseClock {
     this.#patience = new Patience(machineClock);
   }
 
-  notePong(sentMs: number): void {
-    this.#patience.noteRoundTrip(this.#clock.monotonicMs() - sentMs);
+  /** Returns the round trip. */
+  notePong(sentMs: number): number {
+    const tripMs = this.#clock.monotonicMs() - sentMs;
+    this.#patience.noteRoundTrip(tripMs);
+    return tripMs;
   }
 
   /**

@@ -246,7 +246,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
-        this.#leaseClock.notePong(message.sentMs);
+        this.shortestTripMs = Math.min(this.shortestTripMs, this.#leaseClock.notePong(message.sentMs));
         this.time.hear(message.time);
         this.followRules(message.rulesVersion);
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#renewed(this.#lanes) : undefined;

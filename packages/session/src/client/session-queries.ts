@@ -246,7 +246,10 @@ export abstract class SessionQueries {
   }
 }
 
-export type ViewQueries = Pick<SessionQueries, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
+export type ViewQueries = Pick<
+  SessionQueries,
+  "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "fetchPlan" | "seek"
+>;
 
 class QueriesBy extends SessionQueries {
   protected readonly ask: (request: Request, wait?: VfsWait) => Promise<Answer>;

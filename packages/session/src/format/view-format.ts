@@ -4,6 +4,8 @@
  *
  *     view       | cut v | a request |      answered as that request, from the state at the cut
  *     snapshots  | directory v |            reply: | count v | name, cut v, timeMs v, ino v | … |
+ *
+ * A view has read plans from rules version 11 on.
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
@@ -11,7 +13,7 @@ import { readCut, readList } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
 import type { Request } from "./session-format.ts";
 
-const viewedKinds = ["inode", "dirent", "directory", "xattr", "read", "seek"] as const;
+const viewedKinds = ["inode", "dirent", "directory", "xattr", "read", "plan", "seek"] as const;
 
 export type ViewedRequest = Extract<Request, { readonly kind: (typeof viewedKinds)[number] }>;
 

@@ -13,7 +13,7 @@ import { encodePlan } from "../format/plan-format.ts";
 import { decodeServerMessage, encodeServerMessage, sessionVersionWithBacklog } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, Request } from "../format/session-format.ts";
 import { backlogOf, isNear, noBacklog, oldMountBacklog } from "./backlog.ts";
 import { costOf, isAnswer, isUnlock } from "./frame-cost.ts";
 import type { Cost } from "./rate-account.ts";
@@ -187,7 +187,7 @@ export class PacedConnection implements Connection {
     const frame = this.#held.shift() as ReceivedFrame;
     this.#heldBytes -= frame.payload.length + frame.head.length + frameBytes;
     if (done !== null) this.#await(message, done);
-    if (message.type === "request" && message.request.kind === "plan" && frame.payload.length === 0 && !this.#mayPlan(flow))
+    if (message.type === "request" && isPlan(message.request) && frame.payload.length === 0 && !this.#mayPlan(flow))
       this.#tell({ type: "reply", id: message.id, errno: 0, leases: [], body: encodePlan([]) });
     else if (this.#batch !== null) this.#batch.push(frame);
     else this.#onFrames([frame]);
@@ -331,4 +331,8 @@ export class PacedConnection implements Connection {
     for (const done of [...this.#commands.takeAll().map((command) => command.done), ...this.#requests.values()]) done();
     this.#requests.clear();
   }
+}
+
+function isPlan(request: Request): boolean {
+  return (request.kind === "view" ? request.request : request).kind === "plan";
 }

@@ -113,7 +113,9 @@ test("a release does not wait behind the work that a limit holds back", async ()
 test("a limited mount gets no plan, its pings pass, and a recall lifts the limit until the release", async () => {
   const { paced, hooks, sent, taken, say, ask, run } = limitedMount();
   ask(1, "plan");
-  expect(sent).toMatchObject([{ type: "reply", id: 1, errno: 0 }]);
+  const plan = { kind: "plan", ino: 1 as never, offsetBytes: 0, lengthBytes: mib } as const;
+  say({ type: "request", id: 9, request: { kind: "view", cut: 1, request: plan } });
+  expect(sent).toMatchObject([1, 9].map((id) => ({ type: "reply", id, errno: 0 })));
   for (const id of [2, 3, 4]) ask(id, "read");
   say({ type: "ping", sentMs: 1 });
   await run(100);

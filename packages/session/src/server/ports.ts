@@ -228,7 +228,7 @@ export type { PlanRequest };
 
 export interface FilePlanner {
   /** Where the range is stored. The plan may end before the range does. */
-  plan(request: PlanRequest): readonly PlanPiece[];
+  plan(request: PlanRequest, cut?: number): readonly PlanPiece[];
 }
 
 /** Takes no lease, and may give up. `isPublic`: every user may list all directories above it. */

@@ -6,15 +6,17 @@ import { CfsError, pause } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
 import type { Inode, KvState, NamedDirent, ReadableState } from "@cfs/namespace";
+import { encodePlan } from "../format/plan-format.ts";
 import { encodeDirectoryReply, encodeDirentReply, encodeInodeReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
 import type { ViewedRequest } from "../format/view-format.ts";
 import { loadForPage } from "./cold-records.ts";
-import type { FindStep, ShardLogs } from "./ports.ts";
+import type { FilePlanner, FindStep, ShardLogs } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
 export interface ViewRequestsParts {
   readonly shards: ShardLogs<{ readonly state: KvState }>;
   readonly findStep?: FindStep;
+  readonly planner?: FilePlanner;
   readonly holdView?: (cut: number) => Promise<void>;
   readonly clock: Clock;
 }
@@ -77,6 +79,8 @@ export async function answerInView(
       const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
       return encodeDirectoryReply(listed, isEnd, withInline);
     }
+    case "plan":
+      return encodePlan(parts.planner?.plan(request, cut) ?? []);
     case "seek":
       return encodeNumbersReply([await seekIn(parts, cut, request)]);
   }

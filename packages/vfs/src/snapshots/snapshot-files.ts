@@ -4,7 +4,7 @@
  * Invariant: a directory has one parent. `a/.snapshots/s/b` and `a/b/.snapshots/s` show the same
  * records at two places, because kernels do not allow a directory two names.
  */
-import { shownInode } from "@cfs/core";
+import { RecentMap, shownInode } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, firstNameCookie, live, mayAccess, mayExecute, mayWrite, nameBytesMax, seekData, seekHole } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -13,6 +13,7 @@ import { emptyResult, memoryResult } from "../cache/read-results.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { ContentCache, StoredFile } from "../content-cache.ts";
 import { attributesOf } from "../operations/attributes.ts";
+import type { DataReader, FileVersion } from "../remote.ts";
 import type { Attributes, Awaitable, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
 import { HeldViews } from "./held-views.ts";
 import { namedByTime } from "./names-by-time.ts";
@@ -57,6 +58,8 @@ export function shownNumberOf({ cut, ino }: Pick<SnapshotPlace, "cut" | "ino">):
 
 export interface SnapshotOptions {
   readonly cache?: ContentCache | undefined;
+  /** Default: the serving node reads all data. */
+  readonly reader?: DataReader | undefined;
   /** Memory for directories, on top of the default. */
   readonly extraBytes?: number | undefined;
 }
@@ -65,6 +68,8 @@ interface Memory {
   readonly welcomeCount: number | undefined;
   readonly lists: SnapshotLists;
   readonly records: SnapshotRecords;
+  /** Of the files that were read last. The reader knows its plans and streams by them. */
+  readonly versions: RecentMap<string, FileVersion>;
 }
 
 export class SnapshotFiles {
@@ -73,6 +78,7 @@ export class SnapshotFiles {
   readonly #newMemory: () => Memory;
   #memory: Memory;
   readonly #cache: ContentCache | undefined;
+  readonly #reader: DataReader | undefined;
 
   constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">, options: SnapshotOptions = {}) {
     this.#views = new HeldViews(remote, clock);
@@ -81,9 +87,11 @@ export class SnapshotFiles {
       welcomeCount: remote.welcomeCount,
       lists: new SnapshotLists({ remote, clock, views: this.#views, whenSent: () => liveVfs.whenDurable() }),
       records: new SnapshotRecords(this.#views, clock, options.extraBytes ?? 0),
+      versions: new RecentMap(1_024),
     });
     this.#memory = this.#newMemory();
     this.#cache = options.cache;
+    this.#reader = options.reader;
   }
 
   /** A restored cluster gives the number of a cut to another snapshot. */
@@ -251,9 +259,18 @@ export class SnapshotFiles {
       sizeBytes,
       directory,
       isCurrent: () => true,
-      fetch: (...range) => this.#views.ask(cut, (view) => view.read(ino, ...range)),
+      fetch: (...range) =>
+        this.#views.ask(
+          cut,
+          async (view) => this.#reader?.read(this.#versionOf(cut, ino, sizeBytes), ...range) ?? view.read(ino, ...range),
+        ),
       neighbours: () => this.#storedIn(cut, directory),
     };
+  }
+
+  #versionOf(cut: number, ino: InodeNumber, sizeBytes: number): FileVersion {
+    const [{ versions }, key] = [this.#current, `${cut}/${ino}`];
+    return versions.get(key) ?? versions.set(key, { cut, ino, seq: 0, inode: { sizeBytes } });
   }
 
   async *#storedIn(cut: number, directory: InodeNumber | 0): AsyncIterable<readonly StoredFile[]> {

@@ -1,5 +1,6 @@
 /** Which segments a read plan opens to a mount. */
-import type { InodeNumber } from "@cfs/core";
+import { rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { ReadPlanner } from "./read-planner.ts";
@@ -16,6 +17,24 @@ test("a restricted mount gets no segment that holds another file or removed data
   expect([kinds(alone, true), kinds(mixed, true), kinds(mixed, false)]).toEqual([["plain"], ["server"], ["plain"]]);
   await bed.punch(alone, 200_000, 10);
   expect([kinds(alone, true), kinds(alone, false)]).toEqual([["server"], ["plain", "server", "plain"]]);
+});
+
+test("in a snapshot it gets the segments that the file had then, if nothing else is in them", async () => {
+  await using bed = await EngineBed.start();
+  const { shards, segments: store, snapshots } = bed.engine;
+  const planner = new ReadPlanner({ shards, store, tickets: { issue: () => Buffer.from("ticket") }, addressOf: () => "node:1" });
+  const [alone, mixed, secret] = [await bed.create(), await bed.create(), await bed.create()];
+  const range = { offsetBytes: 0, lengthBytes: 500_000 };
+  await bed.write({ ino: alone, ...range });
+  await bed.write({ ino: mixed, ...range }, { ino: secret, offsetBytes: 0, lengthBytes: 5_000 });
+  const ids = (ino: InodeNumber, cut?: number) =>
+    planner.plan({ ino, ...range, isRestricted: true }, cut).map((one) => ("segment" in one ? one.segment.id : undefined));
+  const before = ids(alone);
+  const { cut } = (await snapshots.create({ name: "s" as Name, isScheduled: false }, async () => ({ root: rootInode, path: "/" })))
+    .snapshot;
+  for (const ino of [alone, mixed]) await bed.write({ ino, ...range });
+  expect([ids(alone, cut), ids(mixed, cut)]).toEqual([before, [undefined]]);
+  expect(new Set([...before, ...ids(alone), ...ids(mixed), undefined]).size).toBe(4);
 });
 
 test("it gets the segments of several writers of one file, which reach far", async () => {

@@ -3,12 +3,13 @@
  *
  * The tickets open a whole segment, because a mount needs all fragments to rebuild one.
  * Invariant: a restricted mount gets them only if every chunk of the segment is, in its whole
- * length, content of the file now. So it sees no other file and no overwritten data.
+ * length, content of the file now, or in the snapshot that it reads. So it sees no other file and
+ * no overwritten data.
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { Tickets } from "@cfs/drives";
-import { locate } from "@cfs/namespace";
+import { live, locate } from "@cfs/namespace";
 import type { ExtentSource, FragmentPlace, Segment } from "@cfs/namespace";
 import type { PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
 import type { PlanRequest } from "@cfs/session/server";
@@ -43,18 +44,18 @@ export class ReadPlanner {
     this.#parts = parts;
   }
 
-  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted, isEarlier, stride }: PlanRequest): PlanPiece[] {
+  plan({ ino, offsetBytes, lengthBytes: wantedBytes, isRestricted, isEarlier, stride }: PlanRequest, cut: number = live): PlanPiece[] {
     const { shards } = this.#parts;
-    const { state } = shards.ofInode(ino);
+    const state = shards.ofInode(ino).state.at(cut);
     const inode = state.inode(ino);
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     if (!inode.hasExtents) return [];
     const planBytes = Math.min(wantedBytes, planBytesMax);
     const locateAround = (marginBytes: number): ReturnType<typeof locate> => {
-      if (stride === undefined) return locate(state.content, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
+      if (stride === undefined) return locate(state, inode, Math.max(0, offsetBytes - marginBytes), planBytes + 2 * marginBytes);
       const moreCount = Math.min(segmentRecordsMax, Math.ceil(marginBytes / Math.max(1, planBytes)));
       const offsets = Array.from({ length: stride.count + 2 * moreCount }, (_, at) => offsetBytes + (at - moreCount) * stride.strideBytes);
-      return offsets.flatMap((at) => (at < 0 ? [] : locate(state.content, inode, at, planBytes)));
+      return offsets.flatMap((at) => (at < 0 ? [] : locate(state, inode, at, planBytes)));
     };
     const located = locateAround(0);
     const marginBytesMin = segmentRawBytesMax * (isRestricted === true ? writerCountOf(located) : 1);
@@ -76,7 +77,7 @@ export class ReadPlanner {
       return planned.get(record.id) ?? null;
     };
     const pieces: PlanPiece[] = [];
-    this.#parts.onLocated?.(ino, located);
+    if (cut === live) this.#parts.onLocated?.(ino, located);
     for (const { lengthBytes, source } of located) {
       const piece = source.kind === "chunk" ? this.#piece(source, lengthBytes, open) : null;
       if (append(pieces, piece ?? { kind: "server", lengthBytes }) === piecesMax) break;
