@@ -30,7 +30,10 @@ type Server = Pick<ViewQueries, "read" | "fetchPlan">;
 
 export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Server &
-    Pick<SessionClient, "clusterId" | "hasOthers" | "sharesWork" | "plansViews" | "shortestTripMs" | "leaseLeftMs" | "welcomeCount"> & {
+    Pick<
+      SessionClient,
+      "clusterId" | "hasOthers" | "sharesWork" | "plansViews" | "backlog" | "shortestTripMs" | "leaseLeftMs" | "welcomeCount"
+    > & {
       viewAt(cut: number): Server;
     };
   /** Memory for the read-ahead. Default: by the memory of the process. */
@@ -50,6 +53,7 @@ export class DirectReads implements DataReader {
   readonly #pace: ReadPace;
   #native: NativeReads | null = null;
   #welcomeCount = 0;
+  #wasLimited = false;
   /** Since the start of the mount. */
   readBytes = 0;
   /** The part of them that native code has answered. */
@@ -95,7 +99,7 @@ export class DirectReads implements DataReader {
       ...this.#parts,
       table,
       headers: this.#reading.reader.headers,
-      leaseLeftMs: () => this.#parts.remote.leaseLeftMs,
+      leaseLeftMs: () => (this.#isLimited ? 0 : this.#parts.remote.leaseLeftMs),
       patienceMs: () => this.#pace.patienceMs,
       onProgress: (...read) => this.#ahead.note(...read),
       onAnswered: (lengthBytes, tookMs) => {
@@ -108,10 +112,7 @@ export class DirectReads implements DataReader {
 
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Promise<ReadResult> {
     const { remote } = this.#parts;
-    // Servers that come back on copies of their drives use the numbers and places of segments
-    // again.
-    if (this.#welcomeCount !== remote.welcomeCount) for (const part of [this.#plans, this.#ahead]) part.clear();
-    this.#welcomeCount = remote.welcomeCount;
+    this.#dropOldPlans();
     if (remote.hasOthers && this.#small.takes(version, offsetBytes, lengthBytes))
       return this.#small.read(
         () => this.#readWhole(version, lengthBytes, wait),
@@ -127,6 +128,22 @@ export class DirectReads implements DataReader {
       if (streamed !== null) this.readBytes += lengthBytes;
       return { ...range, lengthBytes };
     });
+  }
+
+  get #isLimited(): boolean {
+    const { backlog } = this.#parts.remote;
+    return backlog !== null && backlog.bytes + backlog.operations > 0;
+  }
+
+  /**
+   * Servers that come back on copies of their drives use the numbers and places of segments again.
+   * And a new rate limit would not count the reads by a plan from before it.
+   */
+  #dropOldPlans(): void {
+    const [{ welcomeCount }, isLimited] = [this.#parts.remote, this.#isLimited];
+    if (this.#welcomeCount !== welcomeCount || this.#wasLimited !== isLimited) for (const part of [this.#plans, this.#ahead]) part.clear();
+    this.#welcomeCount = welcomeCount;
+    this.#wasLimited = isLimited;
   }
 
   #serverOf({ cut }: FileVersion): Server {

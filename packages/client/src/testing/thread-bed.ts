@@ -43,6 +43,8 @@ export class ThreadBed {
   readonly lent: Set<ArrayBufferLike> = new Set();
   /** What the serving node has read. */
   servedBytes = 0;
+  /** A mount with a rate limit gets no plans. */
+  readonly backlog: { bytes: number; operations: number } = { bytes: 0, operations: 0 };
   readonly #stack = new AsyncDisposableStack();
   readonly #pieces: StoredPiece[] = [];
   #content: Uint8Array = new Uint8Array(0);
@@ -137,13 +139,13 @@ export class ThreadBed {
     const facts = { clusterId, hasOthers: !isSingle, sharesWork: true, plansViews: true, leaseLeftMs: 1_000, welcomeCount: 0 };
     const server: ReturnType<DirectReadsParts["remote"]["viewAt"]> = {
       fetchPlan: async (_, offsetBytes, lengthBytes) =>
-        piecesOf(this.#pieces, offsetBytes, Math.min(lengthBytes, content.length - offsetBytes)) ?? [],
+        piecesOf(this.backlog.bytes > 0 ? [] : this.#pieces, offsetBytes, Math.min(lengthBytes, content.length - offsetBytes)) ?? [],
       read: async (_, offsetBytes, lengthBytes) => {
         this.servedBytes += lengthBytes;
         return { lengthBytes, parts: [content.subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
       },
     };
-    const remote = { ...facts, ...server, shortestTripMs: 1, viewAt: () => server };
+    const remote = { ...facts, ...server, shortestTripMs: 1, backlog: this.backlog, viewAt: () => server };
     const reader = new DirectReads({ ...this.linkParts, singleAddress: this.nodes[0]?.address, remote });
     return this.#stack.adopt(reader, () => reader.close());
   }
