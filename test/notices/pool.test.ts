@@ -26,12 +26,13 @@ test.skipIf(whySkipped("notices") !== null)(
     bed.unplug("d2");
     disks.pull("ZL2K8Q4M");
     await expect.poll(() => mail.subjects, patiently).toEqual(["test of ops", expect.stringMatching(/^warning: d2 is missing/)]);
-    expect(mail.mails[1]?.text).toMatch(/serial ZL2K8Q4M.*cfs pool rebuild d2/);
+    expect(mail.mails[1]?.text).toMatch(/serial ZL2K8Q4M.*cfs pool rebuild d2/s);
     await bed.unmount();
     await bed.mount();
-    expect(cfs(["pool", "status", "-c", bed.configPath]).out).toMatch(/^d2 +\/dev\/sda +ACME D1 +ZL2K8Q4M +gone/m);
+    expect(cfs(["pool", "status", "-c", bed.configPath]).out).toMatch(/^d2 +was \/dev\/sda +ACME D1 +ZL2K8Q4M +gone/m);
     await bed.run({ command: "replace", drive: "d2", path: bed.newDisk("new") });
     await expect.poll(() => mail.subjects.slice(2), patiently).toEqual(["all is well"]);
+    expect(mail.mails[2]?.text).not.toMatch(/cfs pool re/);
     for (const ending of ["notices", "notices-sent"])
       expect(readFileSync(`${bed.configPath}.${ending}`, "utf8")).not.toContain(mail.password);
 

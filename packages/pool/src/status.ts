@@ -100,30 +100,35 @@ function driveStatus({ catalog, space, config, disks }: Store, drive: Drive, usa
   return { name, role, path: drive.path, state, ...figures, disks: disks.of(drive) };
 }
 
-function problemOf({ drives }: Store, { name, role, path, state, behind, disks }: DriveStatus): string[] {
+type Words = readonly [text: string, advice: string];
+
+function problemOf({ drives }: Store, { name, role, path, state, behind, disks }: DriveStatus): Words[] {
   const disk = diskSuffix(disks);
   const spread = role === "data" ? `; or use the other drives: cfs pool rebuild ${name} --spread` : "";
   const next =
     path === ""
       ? `Name it there again, or give it a new disk: cfs pool replace ${name} DIR`
       : `Connect it or a new disk, then run: cfs pool rebuild ${name}`;
-  if (state === "missing") return [`${name} is missing: ${drives.named(name).problem}${disk}. ${next}${spread}`];
+  if (state === "missing") return [[`${name} is missing: ${drives.named(name).problem}${disk}`, next + spread]];
   if (state === "rebuilding")
     return [
-      `${name} lacks ${formatCount(behind)} ${role === "data" ? "file" : "stripe"}${behind === 1 ? "" : "s"}${disk}. A mounted pool rebuilds what it lacks; to follow it: cfs pool rebuild ${name}`,
+      [
+        `${name} lacks ${formatCount(behind)} ${role === "data" ? "file" : "stripe"}${behind === 1 ? "" : "s"}${disk}`,
+        `A mounted pool rebuilds what it lacks; to follow it: cfs pool rebuild ${name}`,
+      ],
     ];
-  return state === "damaged" && role === "parity" ? [`${name} has damaged blocks${disk}. Run: cfs pool scrub --repair`] : [];
+  return state === "damaged" && role === "parity" ? [[`${name} has damaged blocks${disk}`, "Run: cfs pool scrub --repair"]] : [];
 }
 
 /** Once the drive is missing, that is its problem. */
-function failureOf({ name, state, disks = [] }: DriveStatus): string[] {
+function failureOf({ name, state, disks = [] }: DriveStatus): Words[] {
   const bad = state === "missing" ? [] : disks.filter(isFailing);
   if (bad.length === 0) return [];
   const [which, next] =
     disks.length > 1
       ? ["a", "Replace that disk in its array or volume group"]
       : ["the", `Mount a new disk, then run: cfs pool replace ${name} DIR`];
-  return [`${which} disk of ${name} announces its failure: ${bad[0]?.health?.failure}${diskSuffix(bad)}. ${next}`];
+  return [[`${which} disk of ${name} announces its failure: ${bad[0]?.health?.failure}${diskSuffix(bad)}`, next]];
 }
 
 /** A replacement still reads from the old disk while its drive is rebuilding. */
@@ -179,6 +184,12 @@ export interface PoolProblem {
   readonly subject: string;
   readonly isCritical: boolean;
   readonly text: string;
+  /** It may be empty. The notice of the end leaves it out. */
+  readonly advice: string;
+}
+
+export function withAdvice({ text, advice }: Pick<PoolProblem, "text" | "advice">): string {
+  return advice === "" ? text : `${text}. ${advice}`;
 }
 
 interface Judgement extends Pick<PoolStatus, "drives" | "tolerance"> {
@@ -195,39 +206,42 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
   const tolerance = store.drives.parity.length - drives.filter(({ state }) => state === "missing" || state === "rebuilding").length;
   const failure = running?.commits.failure ?? null;
   const problems: PoolProblem[] = [];
-  const add = (code: string, subject: string, text: string): void =>
-    void problems.push({ code, subject, text, isCritical: criticalCodes.includes(code) });
-  for (const drive of drives) for (const text of problemOf(store, drive)) add("pool-drive", drive.name, text);
-  for (const drive of drives) for (const text of failureOf(drive)) add("pool-disk", drive.name, text);
+  const add = (code: string, subject: string, text: string, advice = ""): void =>
+    void problems.push({ code, subject, text, advice, isCritical: criticalCodes.includes(code) });
+  for (const drive of drives) for (const words of problemOf(store, drive)) add("pool-drive", drive.name, ...words);
+  for (const drive of drives) for (const words of failureOf(drive)) add("pool-disk", drive.name, ...words);
   const absent =
     tolerance < 0 ? [...catalog.bodies.values()].filter((body) => body.ino !== 0 && body.usedBytes > 0 && !store.drives.have(body)) : [];
   if (absent.length > 0)
     add("pool-unreadable", "", `more drives are out than the parity covers. These files may be unreadable: ${listOf(store, absent)}`);
   if (failure !== null)
-    add("pool-read-only", "", `the pool accepts no changes: ${failure.text}. Check the drives, then unmount and mount it`);
+    add("pool-read-only", "", `the pool accepts no changes: ${failure.text}`, "Check the drives, then unmount and mount it");
   else if (running?.commits.isReadOnly === true)
-    add("pool-read-only", "", "the pool is read-only until drives return. To give up their files: cfs pool mount --force");
+    add("pool-read-only", "", "the pool is read-only until drives return", "To give up their files: cfs pool mount --force");
   const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
   if (unimported.length > 0 && running?.job?.label !== "import")
     add(
       "pool-import",
       "",
-      `the import of ${unimported.join(", ")} has not finished, so some files there have no parity. Run: cfs pool import`,
+      `the import of ${unimported.join(", ")} has not finished, so some files there have no parity`,
+      "Run: cfs pool import",
     );
   for (const { name, leftOut } of catalog.header.drives)
     if (leftOut !== undefined)
       add(
         "pool-import",
         name,
-        `the import has left files of ${name} without parity, such as ${leftOut}. Correct that, and run: cfs pool import`,
+        `the import has left files of ${name} without parity, such as ${leftOut}`,
+        "Correct that, and run: cfs pool import",
       );
   if (catalog.damaged.size > 0)
-    add("pool-damage", "", `damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
+    add("pool-damage", "", `damaged on their drives: ${listOf(store, [...catalog.damaged])}`, "Run: cfs pool scrub --repair");
   if (catalog.stripes.uncoveredCount > 0)
     add(
       "pool-uncovered",
       "",
-      `${formatCount(catalog.stripes.uncoveredCount)} unreadable blocks have no parity. To name their files: cfs pool scrub --repair`,
+      `${formatCount(catalog.stripes.uncoveredCount)} unreadable blocks have no parity`,
+      "To name their files: cfs pool scrub --repair",
     );
   for (const { path, problem } of content.files)
     if (problem !== null && !store.drives.isOnMissingDrive(path))
@@ -240,7 +254,7 @@ export async function poolStatus(store: Store, running: Running | null): Promise
   const { catalog, content } = store;
   await store.disks.look();
   const { drives, tolerance, problems: found } = await poolProblems(store, running);
-  const [problems, failure] = [found.map(({ text }) => text), running?.commits.failure ?? null];
+  const [problems, failure] = [found.map(withAdvice), running?.commits.failure ?? null];
   if (running === null && catalog.header.isInUse) problems.push(await interruption(store));
   const { bytes = 0, ms = 0 } = running?.commits.lag ?? {};
   const { scrubbedSec } = catalog.header;

@@ -18,7 +18,8 @@ function cellsOf(disk: Disk, ui: Ui): string[] {
   const { temperatureCelsius, wearPercent, failure } = disk.health ?? {};
   const errors = errorCounts(disk.health);
   return [
-    disk.device,
+    // Another disk may have that name by now.
+    disk.goneMs > 0 ? `was ${disk.device}` : disk.device,
     disk.model || "?",
     disk.serial || "?",
     ui.paint(styles[conditionOf(disk)], conditionOf(disk)),

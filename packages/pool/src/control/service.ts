@@ -109,7 +109,7 @@ export class Service {
     const mountpoint = this.#mounted?.mount.mountpoint ?? null;
     const hasPassthrough = (this.#mounted?.vfs.passthrough.deviceFd ?? null) !== null;
     const status = await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress });
-    return { type: "status", status: { ...status, notes: [...this.#notices.remarks.map(({ text }) => text), ...status.notes] } };
+    return { type: "status", status: { ...status, notes: [...this.#notices.remarks, ...status.notes] } };
   }
 
   async #unmount(): Promise<Answer> {

@@ -41,7 +41,7 @@ test("a failing disk is a problem with a notice, and a note when its drive is re
   const { fake, inbox, pool, base, see } = await openBed();
   await fake.announceFailure("B");
   expect(await see(60)).toEqual([expect.stringMatching(/^warning: the disk of d1 announces its failure/)]);
-  expect(inbox.messages[0]?.text).toMatch(/disk ACME D1, serial B\).*cfs pool replace d1 DIR/);
+  expect(inbox.messages[0]?.text).toMatch(/disk ACME D1, serial B\).*cfs pool replace d1 DIR/s);
   expect((await poolStatus(pool, null)).health).toBe("degraded");
   mkdirSync(`${base}/new`);
   fake.add(`${base}/new`, { serial: "NEW" });
@@ -93,7 +93,7 @@ test("new figures read no label, and are written only at the stop", async () => 
 test("a collector that has stopped is a note with a notice, until it is switched off", async () => {
   const { fake, pool, notices, see } = await openBed();
   expect([await see(3_500, 500_000), await see(240)]).toEqual([[], [expect.stringMatching(/^warning: nothing has read/)]]);
-  expect(notices.remarks[0]?.text).toContain("cfs disks ignore");
+  expect(notices.remarks[0]).toContain("cfs disks ignore");
   await noteCollectorOff({ root: fake.root, clock: pool.clock });
   expect(await see(60)).toEqual(["all is well"]);
 });

@@ -3,7 +3,7 @@ import { collectorAdvice, unwatchedText } from "@cfs/api/disk-texts";
 import { Periodic, waitAtMost } from "@cfs/core";
 import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send } from "@cfs/notices";
 import type { Pool } from "../pool.ts";
-import { type PoolProblem, poolProblems, type Running } from "../status.ts";
+import { type PoolProblem, poolProblems, type Running, withAdvice } from "../status.ts";
 import { PoolBook, sourceOf } from "./pool-book.ts";
 
 /** A judgement goes through all files, so it is kept while nothing hints at a change. */
@@ -22,10 +22,7 @@ function findingsOf(problems: readonly PoolProblem[]): Finding[] {
   }));
   const [worst, ...rest] = all.filter(({ level }) => level === "critical");
   if (worst === undefined) return all;
-  return [
-    { ...worst, consequences: rest.map(({ text }) => text), covers: rest.map(keyOf) },
-    ...all.filter(({ level }) => level === "warning"),
-  ];
+  return [{ ...worst, consequences: rest.map(withAdvice), covers: rest.map(keyOf) }, ...all.filter(({ level }) => level === "warning")];
 }
 
 export class PoolNotices {
@@ -57,14 +54,14 @@ export class PoolNotices {
   }
 
   /** The status has these as notes, because they do not endanger files. */
-  get remarks(): Finding[] {
-    return [...this.#unwatched, ...this.#failures];
+  get remarks(): string[] {
+    return [...this.#unwatched, ...this.#failures].map(withAdvice);
   }
 
   get #unwatched(): Finding[] {
-    const text = `${unwatchedText("the pool")}; ${collectorAdvice}`;
+    const words = { text: unwatchedText("the pool"), advice: `For the cause, ${collectorAdvice}` };
     const manual = "docs/operating/disks.md#when-the-collector-stops";
-    return this.#pool.disks.isUnwatched ? [{ ...bare, code: "disks-unwatched", subject: "", level: "warning", text, manual }] : [];
+    return this.#pool.disks.isUnwatched ? [{ ...bare, code: "disks-unwatched", subject: "", level: "warning", ...words, manual }] : [];
   }
 
   /** The targets that fail. */
@@ -73,13 +70,13 @@ export class PoolNotices {
       .list()
       .filter(({ error }) => error !== "")
       .map(({ name: subject, error }) => {
-        const text = `notices do not reach ${subject}: ${error}. When that is corrected: cfs pool notify test ${subject}`;
         return {
           ...bare,
           code: failingCode,
           subject,
           level: "warning",
-          text,
+          text: `notices do not reach ${subject}: ${error}`,
+          advice: `When that is corrected: cfs pool notify test ${subject}`,
           manual: "docs/operating/notices.md#when-a-target-fails",
           isPassing: true,
         };
