@@ -120,22 +120,27 @@ test.skipIf(why !== null)("on full drives a delete gives space back, and entries
     await cluster.cfsMust(["trash", "restore", join(path, "f13")]);
     expect((await readFile(join(path, "f13"))).equals(bytes)).toBe(true);
     await cluster.cfsMust(["trash", "empty", path]);
-
-    // A quota refuses one file, and the other one comes back.
-    await mkdir(join(path, "q"));
-    await write("q/large");
-    await writeFile(join(path, "q/small"), "small", { flush: true });
-    await cluster.cfsMust(["admin", "quota", "set", "/q", "--bytes", "1M", "--server", cluster.address]);
-    for (const name of ["small", "large"]) await rm(join(path, "q", name));
-    const partly = await cluster.cfs(["trash", "restore", join(path, "q")]);
-    expect(partly.stdout).toMatch(/not restored: 1 entry; the first is large: .*quota.*\/q/);
-    expect([partly.code, await readFile(join(path, "q/small"), "utf8")]).toEqual([1, "small"]);
-    await cluster.cfsMust(["trash", "empty", path]);
     expect(await admin(cluster, "set", "/", "--keep", "1s")).toMatchObject({ entryCount: 0, heldBytes: 0 });
     await writeFile(join(path, "short"), "");
     await rm(join(path, "short"));
     await using root = await open(path);
     await root.sync();
     await expect.poll(async () => (await admin(cluster, "show")).entryCount).toBe(0);
+  }),
+);
+
+// On full drives the servers would purge a trash that exceeds its quota.
+test.skipIf(why !== null)("a quota refuses one file, and the other one comes back", () =>
+  withCluster({ drives: 1 }, async (cluster) => {
+    const { path } = await cluster.mount();
+    await admin(cluster, "set", "/", "--keep", "7d");
+    await mkdir(join(path, "q"));
+    await writeFile(join(path, "q/large"), randomBytes(8 * mebi), { flush: true });
+    await writeFile(join(path, "q/small"), "small", { flush: true });
+    await cluster.cfsMust(["admin", "quota", "set", "/q", "--bytes", "1M", "--server", cluster.address]);
+    for (const name of ["small", "large"]) await rm(join(path, "q", name));
+    const partly = await cluster.cfs(["trash", "restore", join(path, "q")]);
+    expect(partly.stdout, partly.stderr).toMatch(/not restored: 1 entry; the first is large: .*quota.*\/q/);
+    expect([partly.code, await readFile(join(path, "q/small"), "utf8")]).toEqual([1, "small"]);
   }),
 );
