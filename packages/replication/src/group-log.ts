@@ -100,7 +100,7 @@ export interface GroupLog {
   asksForCompaction?(): boolean;
   readonly fileCount: number;
   readonly room: GroupLogRoom;
-  /** Above its bound, or the drive is short of room: refuse new work until something was compacted. */
+  /** Above its bound, or the drive is short of room: refuse payloads until something was compacted or packed. */
   readonly isFull: boolean;
   /** Why nothing can be written any more, or null. */
   readonly broken: CfsError | null;

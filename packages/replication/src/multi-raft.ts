@@ -237,11 +237,13 @@ export class MultiRaft<Result> {
     });
   }
 
+  /** A full log refuses only payloads, because they leave it by other commands. */
   admit(group: GroupId, payloadBytes: number): void {
+    if (this.#parts.log.isFull) throw new CfsError("AGAIN", "the group log is full: it waits for data to be packed");
     if (!this.#group(group).desk.hasRoom(payloadBytes)) throw new CfsError("AGAIN", `group ${group} has too many payloads on their way`);
   }
 
-  /** False: a proposal with so much payload would be refused with AGAIN for want of room. Without payload, ask with 0. */
+  /** False: a proposal with so much payload should wait for room. Without payload, ask with 0. */
   hasRoom(group: GroupId, payloadBytes: number): boolean {
     const { log } = this.#parts;
     return log.room === "enough" && !log.isFull && this.#group(group).desk.hasRoom(payloadBytes);
@@ -381,7 +383,6 @@ export class MultiRaft<Result> {
   #ready(group: GroupId): GroupReplica<Result> {
     this.#checkOpen();
     if (this.#parts.log.room !== "enough") throw new CfsError("AGAIN", "the drive of the group log has no free space");
-    if (this.#parts.log.isFull) throw new CfsError("AGAIN", "the group log is full: it waits for states to become durable");
     return this.#group(group);
   }
 

@@ -30,7 +30,7 @@ export interface GroupLogOptions extends Omit<JournalOptions, "appliedIndex" | "
    */
   readonly reclaimBytes?: number;
   /**
-   * … above which the log is full: proposals are refused until something was compacted or packed.
+   * … above which the log is full: payloads are refused until something was compacted or packed.
    * Default 4 GiB.
    */
   readonly totalBytesMax?: number;

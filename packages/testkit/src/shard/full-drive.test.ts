@@ -75,3 +75,24 @@ test("a node whose writes wait for room makes states durable all the same, lets 
   expect(follower.up.status(1).appliedIndex).toBe(bed.node(leader).up.status(1).appliedIndex);
   await bed.closeAll();
 });
+
+test("a log that is full of payloads takes the command that packs them", async () => {
+  const bed = await ShardBed.start({ log: { fileBytes: 64 << 10, chunkBytes: 16 << 10, totalBytesMax: 512 << 10 } });
+  await bed.createGroup(1);
+  const { up, machines } = bed.node(await bed.elect(1));
+  await bed.ticks(3);
+  const payload = new Uint8Array(8_000);
+  for (let count = 0; count < 200 && up.hasRoom(1, 0); count++) {
+    watched(up.propose(1, text("a=write"), payload));
+    await bed.ticks(1);
+  }
+  await bed.ticks(20);
+  await expect(up.propose(1, text("a=write"), payload)).rejects.toThrow("the group log is full");
+  const packed = watched(up.propose(1, text("a=packed")));
+  await bed.ticks(3);
+  expect([packed.error, machines.get(1)?.registers.get("a"), up.hasRoom(1, 0)]).toEqual([null, "packed", false]);
+  (machines.get(1) as TestMachine).packedIndex = packed.value?.index ?? 0;
+  await bed.ticks(20);
+  expect(up.hasRoom(1, payload.length)).toBe(true);
+  await bed.closeAll();
+});
