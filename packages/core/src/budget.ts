@@ -23,8 +23,6 @@ export interface Budget {
    * of all connections, may each grow by half as much.
    */
   readonly transferBytes: number;
-  /** What a busy journal has written to one drive only: a file, and the start of the next. */
-  readonly standbyBytes: number;
   /** The part of the pool that each may hold: rebuild, scrub and compactor. */
   readonly windowBytes: number;
 }
@@ -57,7 +55,6 @@ export function budgetOf(totalBytes: number): Budget {
     writeBufferBytes: share(2, 1 / 64, 16),
     poolBytes: 16 * mebibyte + 4 * windowBytes,
     transferBytes: share(32, 1 / 32, 512),
-    standbyBytes: totalBytes < budgetBaseBytes ? 0 : share(48, 1 / 64, 128),
     windowBytes,
   };
 }

@@ -98,7 +98,6 @@ export {
   rulesWithDerivedKeys,
   rulesWithRestoreJobs,
   rulesWithShrink,
-  rulesWithStandbys,
   rulesWithTrashShrink,
 } from "./rules-version.ts";
 export {

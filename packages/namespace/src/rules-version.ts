@@ -125,8 +125,6 @@ export const rulesWithRestoreJobs: number = 10;
 export const rulesWithScreening: number = 11;
 /** The first version in which a shard keeps the results of long counts. */
 export const rulesWithFigures: number = 11;
-/** The first version in which a busy journal may write only one of its copies. */
-export const rulesWithStandbys: number = 11;
 /** The first version in which a cluster can shrink to one voter. */
 export const rulesWithShrink: number = 11;
 /** The first version in which a mount may claim its shards again on the same connection. */

@@ -1,5 +1,5 @@
 /**
- * Decides how long the spare voters of a group wait for its entries (decision 0118).
+ * Decides how long the spare voters of a group wait for its entries (decision 0128).
  *
  * Each append costs such a voter a block on each copy of its journal. So it gets a stream of small
  * writes once in a second. A pause, a late payload replica or another command ends the wait with
@@ -53,7 +53,7 @@ export class AppendPace {
     const replica = this.#replica;
     if (this.#favoured !== replica.desk.quorum) replica.raft.favour(null);
     this.#favoured = null;
-    // A follower keeps a full journal file in memory until a batch has passed its entries.
+    // A follower needs a full journal file until a batch has passed its entries.
     if (this.unsharedBytes < this.#options.compactBytes / 2) return;
     this.unsharedBytes = 0;
     replica.shareNow();

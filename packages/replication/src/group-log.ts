@@ -96,8 +96,6 @@ export interface GroupLog {
   readonly dataBytesMax: number;
   /** Lets old files go; what is needed of them is written again at the end. To be called now and then; does nothing while there is room. */
   reclaim(isInUse: PayloadUse): Promise<void>;
-  /** To be called at each tick. True: all groups should compact their logs now. */
-  asksForCompaction?(): boolean;
   readonly fileCount: number;
   readonly room: GroupLogRoom;
   /** Above its bound, or the drive is short of room: refuse payloads until something was compacted or packed. */

@@ -437,7 +437,7 @@ export class MultiRaft<Result> {
       if (replica.raft.hasReady) this.#turns.add(replica);
       else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);
     }
-    this.#logMemory.look(this.#groups.values(), this.#parts.log.asksForCompaction?.() === true ? 0 : this.#options.nodeCompactBytes);
+    this.#logMemory.look(this.#groups.values(), this.#options.nodeCompactBytes);
     this.#turns.schedule();
     if (this.#parts.log.fileCount > 1) this.#startReclaim();
   }

@@ -74,10 +74,7 @@ export interface ServerOptions
     MemoryOptions,
     EncryptionOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
-    Pick<
-      NodeOptions,
-      "acceptsOldDrives" | "holdsUpgrade" | "writesAllCopies" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs"
-    > {
+    Pick<NodeOptions, "acceptsOldDrives" | "holdsUpgrade" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;

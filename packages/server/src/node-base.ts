@@ -60,7 +60,6 @@ export async function openNodeBase(
       nodeId,
       fileBytes: logFileBytes(await measureDrives(list)),
       cacheBytes: logCacheBytes,
-      standbyBytesMax: options.writesAllCopies === true ? 0 : parts.budget.standbyBytes,
       driveName: (driveId) => drives.nameOf(driveId),
       isDegraded: options.degraded,
       plan: drives.plan,

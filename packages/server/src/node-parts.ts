@@ -43,8 +43,6 @@ export interface NodeOptions extends Omit<ServiceOptions, "home">, NoticeOptions
   readonly acceptsOldDrives?: boolean;
   /** The cluster keeps its rules until an administrator finishes the upgrade. Default: false. */
   readonly holdsUpgrade?: boolean;
-  /** No copy of the journal ever stands by. Default: false. */
-  readonly writesAllCopies?: boolean;
   /** Of a new file system; null: one. An old one must have as many, where it is not null. */
   readonly shardCount: number | null;
   readonly labels: readonly string[];

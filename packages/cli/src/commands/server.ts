@@ -171,7 +171,6 @@ export async function serverOptions(
     degraded: flags.degraded ?? file.degraded ?? false,
     acceptsOldDrives: flags.acceptOldDrives ?? false,
     // Any of them is enough, because a hold that is overruled by mistake cannot be had back.
-    writesAllCopies: flags.allJournalCopies ?? file.allJournalCopies ?? false,
     holdsUpgrade: isHeldByEnvironment() || (flags.holdUpgrade ?? file.holdUpgrade ?? false),
     shardCount: flags.shards ?? file.shards ?? testShards(),
     isScattered: testShards() !== null,
@@ -335,7 +334,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     )
     .option("--keytab <file>", "let mounts in with Kerberos; the file has the key of cfs/HOST", flag(parsePath))
     .option("--hold-upgrade", "keep the way back to the old release until cfs admin upgrade finish (or set CFS_HOLD_UPGRADE=1)")
-    .option("--all-journal-copies", "write each copy of the journal also under load in a cluster of six or more")
+    .option("--all-journal-copies", "no effect: a server always writes each copy of its journal")
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseServerHttp))
     .option("--http-hide-paths", "show no paths of the file system in /metrics and /healthz")

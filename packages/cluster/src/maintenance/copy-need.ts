@@ -6,7 +6,6 @@ import type { ReportRequest } from "@cfs/api";
 import type { StorageSetting } from "@cfs/core";
 import { treeTableOf } from "@cfs/engine";
 import type { Ports, Replicas } from "@cfs/engine";
-import { rulesWithStandbys } from "@cfs/namespace";
 import type { ReplicaOverview } from "../replicas/replica-overview.ts";
 
 export interface CopyNeedParts {
@@ -44,7 +43,7 @@ export class CopyNeed {
     this.#known = { number, settings: [...new Map(all.map((one) => [JSON.stringify(one), one])).values()] };
   }
 
-  get now(): Pick<ReportRequest, "copiesMin" | "mayReduceCopies" | "permitsOneCopy"> {
+  get now(): Pick<ReportRequest, "copiesMin" | "mayReduceCopies"> {
     const { engine, replicas, keeper, isUp } = this.#parts;
     const { planner } = engine.segments;
     const { census, isCurrent } = engine.overview;
@@ -61,11 +60,6 @@ export class CopyNeed {
     // An upgrade alone takes no copy away.
     const hasChosen = settings.some(({ redundancy, placement }) => (redundancy ?? placement) !== undefined);
     const copiesMin = copiesFor(Math.max(census.tolerance?.drives ?? 0, ...parities), voterCount, isSpread);
-    // Moves and recounts come with any load, and take no redundancy away.
-    const isDataWhole =
-      planner.newTolerance.nodes >= usual.m && census.unreadableBytes + census.degradedBytes + census.unplacedFragments === 0;
-    const isWhole = this.#known !== null && isDataWhole && !keeper.hasExposedPayloads && nodes.every(({ number }) => isUp(number));
-    const hasRules = (engine.shards.map?.rulesVersion ?? 1) >= rulesWithStandbys;
-    return { copiesMin, mayReduceCopies: isCalm && hasChosen, permitsOneCopy: copiesMin === 1 && isWhole && hasChosen && hasRules };
+    return { copiesMin, mayReduceCopies: isCalm && hasChosen };
   }
 }

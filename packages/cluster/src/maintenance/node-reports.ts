@@ -53,7 +53,7 @@ export class NodeReports {
   readonly #errors = new Map<string, DriveErrors>();
   readonly #asking = new Map<number, Promise<void>>();
   readonly #rounds: Periodic;
-  #need: CopyNeed["now"] = { copiesMin: 0, mayReduceCopies: false, permitsOneCopy: false };
+  #need: CopyNeed["now"] = { copiesMin: 0, mayReduceCopies: false };
 
   constructor(parts: NodeReportsParts) {
     this.#parts = parts;

@@ -150,7 +150,7 @@ export class DriveSet {
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
     } else await set.#writeRegistry();
-    if (set.presence.missing.length > 0) set.#inBackground("copying the journal to other drives", () => parts.log.protect());
+    set.#inBackground("copying the journal to other drives", () => parts.log.protect());
     set.#watch.start();
     set.#return.start();
     return set;

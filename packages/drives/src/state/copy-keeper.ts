@@ -19,8 +19,8 @@ import type { CopyPlan, RatedDrive } from "./copy-plan.ts";
 import type { StateCopies } from "./state-copies.ts";
 
 export interface CopyKeeperParts {
-  readonly log: Pick<FileGroupLog, "place" | "permitOneCopy" | "files" | "totalBytes" | "durableIndex">;
-  readonly store: Pick<MirroredKv, "directories" | "prefer" | "isPatient" | "flush">;
+  readonly log: Pick<FileGroupLog, "place" | "files" | "totalBytes" | "durableIndex">;
+  readonly store: Pick<MirroredKv, "directories" | "prefer">;
   readonly stateCopies: StateCopies;
   /** The drives in service. */
   readonly open: readonly Drive[];
@@ -58,12 +58,10 @@ export class CopyKeeper {
     this.#isMoving = !isSamePlan(plan, usualPlan);
   }
 
-  /**
-   * Of the needed file that has the fewest. Standbys do not count, because a crash can void them.
-   */
+  /** Of the file that has the fewest. */
   get journalCopies(): number {
     const { log } = this.#parts;
-    const used = log.files().filter(({ firstIndex, isExpendable }) => !isExpendable && firstIndex > 0 && firstIndex <= log.durableIndex);
+    const used = log.files().filter(({ firstIndex }) => firstIndex > 0 && firstIndex <= log.durableIndex);
     return Math.min(this.plan.copyCount, ...used.map(({ driveIds }) => driveIds.length));
   }
 
@@ -75,16 +73,6 @@ export class CopyKeeper {
 
   /** Takes the next step, unless one is under way. An older coordinator asks for no copies. */
   async follow(request: ReportRequest): Promise<void> {
-    const { log, store, open, isWell } = this.#parts;
-    const isSteady = request.leavingIds.length === 0 && open.every(({ driveId }) => isWell(driveId));
-    const isPermitted = request.permitsOneCopy && isSteady;
-    // What waits has a timer of 20 s. A store that fails reports that by itself.
-    if (store.isPatient && !isPermitted) store.flush({ sync: true }).catch(() => undefined);
-    store.isPatient = isPermitted;
-    await Promise.all([log.permitOneCopy(isPermitted), this.#step(request)]);
-  }
-
-  async #step(request: ReportRequest): Promise<void> {
     if (this.#isBusy || request.copiesMin === 0) return;
     this.#isBusy = true;
     try {

@@ -28,8 +28,6 @@ export interface NodeLogOptions {
   readonly fileBytes: number;
   /** Recent log kept in memory, bytes. */
   readonly cacheBytes: number;
-  /** Memory for what only one drive has while the log is busy. Default: none. */
-  readonly standbyBytesMax?: number;
   /** What people call a drive, also one that is not here. */
   readonly driveName: (driveId: string) => string;
   /** Start although most drives of the newest log file are missing. */
@@ -65,7 +63,6 @@ export async function openNodeLog(
       fileBytes,
       driveName,
       backlogBytesMax,
-      standbyBytesMax: options.standbyBytesMax ?? 0,
       ...options.plan,
     },
     {

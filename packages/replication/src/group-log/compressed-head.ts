@@ -1,22 +1,15 @@
 /**
- * From rules 11 on, the whole head of a record of the journal can be compressed:
+ * Release 0.4.0 compressed the whole head of some records of the journal. No later one does.
  *
  *     | 9 u8 | length of its records u32 | the records of group-record-format.ts, by zstd |
  */
-import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { zstdDecompressSync } from "node:zlib";
 import { ByteReader, CfsError } from "@cfs/core";
 import { headBytesMax } from "@cfs/storage";
 import { decodeGroupRecords } from "../group-record-format.ts";
 import type { GroupRecord } from "../group-record-format.ts";
 
 const compressedMark = 9;
-
-export function compressRecords(head: Uint8Array): Uint8Array {
-  const prefix = Buffer.alloc(5, compressedMark);
-  prefix.writeUInt32LE(head.length, 1);
-  const params = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 };
-  return Buffer.concat([prefix, zstdCompressSync(head, { params })]);
-}
 
 function expandRecords(head: Uint8Array): Uint8Array {
   const reader = new ByteReader(head.subarray(1), "compressed head of the group log");

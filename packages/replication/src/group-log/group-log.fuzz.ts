@@ -9,7 +9,8 @@ import type { Random } from "@cfs/core";
 import { decodeEnvelope, encodeEnvelope } from "../envelope-format.ts";
 import { writeEntry, writeHardState, writePayloadHead, writePlaced, writeRemoved, writeSnapshot } from "../group-record-format.ts";
 import { decodePeerBatch, encodePeerBatch } from "../peer-batch-format.ts";
-import { compressRecords, decodeHead } from "./compressed-head.ts";
+import { compressRecords } from "../testing/compress-records.ts";
+import { decodeHead } from "./compressed-head.ts";
 
 import { seededRandom } from "@cfs/storage";
 

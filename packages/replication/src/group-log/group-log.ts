@@ -27,7 +27,7 @@ import type { FileLogStatistics, GroupLogListener, GroupLogOptions, GroupLogPart
 import { GroupsUnderWay } from "./groups-under-way.ts";
 import { isOfTerm, PayloadFiles, payloadNotHere } from "./payload-files.ts";
 import { readPayloads } from "./read-payloads.ts";
-import { appendBytesMax, hasVote, isNews, RecordSink } from "./record-sink.ts";
+import { appendBytesMax, isNews, RecordSink } from "./record-sink.ts";
 import type { Append } from "./record-sink.ts";
 import { Reclaimer } from "./reclaimer.ts";
 import { replayGroups } from "./replay-groups.ts";
@@ -56,8 +56,6 @@ export class FileGroupLog implements GroupLog {
   #onStep: (() => void) | null = null;
   /** The driver gives the same one with each append, so its listener stays. */
   #lastSignal: AbortSignal | null = null;
-  /** The last append in flight with a new term or vote. Up to it, the standbys get each frame. */
-  #vote: Append | null = null;
   #isPumping = false;
   #isWatchingRoom = false;
   #broken: CfsError | null = null;
@@ -92,7 +90,7 @@ export class FileGroupLog implements GroupLog {
       { ...rest, appliedIndex: null, isFlushedByOwner: true, totalBytesMax: Number.MAX_SAFE_INTEGER },
     );
     try {
-      log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20, parts.clock);
+      log.#sink = new RecordSink(log.#journal, options.chunkBytes ?? 1 << 20);
       await replayGroups(log.#journal, log.groups, log.#payloads);
       log.backlogs = new Backlogs({ ...parts, folders: () => log.#journal.folders }, options, log.groups);
       log.#reclaimer = log.#makeReclaimer();
@@ -122,6 +120,11 @@ export class FileGroupLog implements GroupLog {
   /** Counts the durable records of all groups. No crash lowers it. */
   get durableIndex(): number {
     return this.#journal.durableIndex;
+  }
+
+  /** See `Journal.copiesAtStart`. */
+  get copiesAtStart(): number {
+    return this.#journal.copiesAtStart;
   }
 
   get room(): GroupLogRoom {
@@ -183,9 +186,6 @@ export class FileGroupLog implements GroupLog {
 
   #mayWrite({ updates }: Append): boolean {
     if (!this.#sink.isDrained || !this.#journal.hasRoom) return false;
-    // Its record must vouch for all before it, or their damage would void it like a torn write.
-    const journal = this.#journal;
-    if (journal.isLoaded && journal.durableIndex < journal.lastIndex && hasVote(updates, this.groups)) return false;
     // Entries that are about to move are found only while nothing of their group is on its way.
     for (const update of updates) if (this.#relocate === null ? !this.#busy.mayFollow(update) : this.#busy.has(update.group)) return false;
     return this.#journal.space.isNextReady || this.#fits(appendBytesMax(updates), reserveBytes(this.#fileBytes));
@@ -196,7 +196,6 @@ export class FileGroupLog implements GroupLog {
   }
 
   #write(append: Append): void {
-    if (hasVote(append.updates, this.groups)) this.#setVote(append);
     for (const update of append.updates) {
       this.#sink.put(update, this.groups.get(update.group), append);
       this.#busy.add(update, this.groups.get(update.group)?.lastIndex ?? 0);
@@ -205,11 +204,6 @@ export class FileGroupLog implements GroupLog {
     if (this.#sink.isDrained) append.lastIndex = this.#journal.lastIndex;
     this.#flight.push(append);
     if (append.lastIndex <= this.#journal.durableIndex) queueMicrotask(() => this.#durable(this.#journal.durableIndex));
-  }
-
-  #setVote(append: Append | null): void {
-    this.#vote = append;
-    this.#journal.writeAllCopies(append !== null);
   }
 
   #durable(index: number): void {
@@ -225,7 +219,6 @@ export class FileGroupLog implements GroupLog {
     let count = 0;
     while (count < this.#flight.length && (this.#flight[count] as Append).lastIndex <= index) this.#take(this.#flight[count++] as Append);
     const done = this.#flight.splice(0, count);
-    if (this.#vote !== null && done.includes(this.#vote)) this.#setVote(null);
     this.#relocate?.();
     for (const { resolve } of done) resolve();
     if (this.#durableWaiters.length > 0) this.#tellDurable(index);
@@ -441,15 +434,6 @@ export class FileGroupLog implements GroupLog {
   /** Makes the copies that files lack since a drive failed; returns how many files got some. */
   protect(): Promise<number> {
     return this.#journal.protect();
-  }
-
-  permitOneCopy(isPermitted: boolean): Promise<void> {
-    this.#sink.compressor.isPermitted = isPermitted;
-    return this.#journal.permitOneCopy(isPermitted);
-  }
-
-  asksForCompaction(): boolean {
-    return this.#reclaimer.asksForCompaction();
   }
 
   place(plan: JournalPlan): Promise<boolean> {

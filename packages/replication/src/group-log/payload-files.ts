@@ -70,14 +70,6 @@ export class PayloadFiles {
     return this.#needed(fileId, isInUse).next().done !== true;
   }
 
-  /** Whether the log still has the entry of a payload in the file. A start needs such a file. */
-  hasEntryIn(fileId: number): boolean {
-    const rows = this.#files.get(fileId)?.rows ?? [];
-    for (let at = rows.length - 2; at >= 0; at -= 2)
-      if (this.#isNeeded(fileId, rows[at] as number, rows[at + 1] as number, () => false)) return true;
-    return false;
-  }
-
   /** `placedUpTo` gives no more rows than this. It looks at none of them. */
   countUpTo(fileId: number): number {
     let count = 0;

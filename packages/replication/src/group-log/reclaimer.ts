@@ -56,8 +56,6 @@ export class Reclaimer {
   #refusedInFileId = 0;
   /** The search for a thin file goes on behind this one. */
   #searchedFileId = 0;
-  #askedAtBytes = 0;
-  #lastCallFileId = 0;
   movedBytes = 0;
   reclaimedFiles = 0;
 
@@ -75,19 +73,6 @@ export class Reclaimer {
     await this.#retire(isInUse);
     while (await this.#moveBegin(isInUse)) await this.#retire(isInUse);
     if (await this.#movePayloads(isInUse)) await this.#retire(isInUse);
-  }
-
-  /** True a few times in each file, while an earlier one waits in memory for its entries to go. */
-  asksForCompaction(): boolean {
-    const { journal } = this.#parts;
-    const { frameBytes } = journal.statistics;
-    const isWaiting = journal.oldStandbyIds.length > 0;
-    // After a load the log does not grow any more.
-    const isLastCall = isWaiting && !journal.isLoaded && this.#lastCallFileId !== journal.space.currentFileId;
-    if (isLastCall) [this.#lastCallFileId, this.#refusedAtBytes] = [journal.space.currentFileId, -1];
-    else if (isWaiting && frameBytes < this.#askedAtBytes + this.#options.fileBytes / 8) return false;
-    this.#askedAtBytes = frameBytes;
-    return isWaiting;
   }
 
   async #retire(isInUse: PayloadUse): Promise<void> {
@@ -126,8 +111,6 @@ export class Reclaimer {
     await whenDurable(newest.lastIndex);
     while (flight.some(({ fileId }) => fileId !== 0 && fileId <= newest.fileId)) await whenDurable(journal.durableIndex + 1);
     for (const last of newest === oldest ? [oldest] : [newest, oldest]) {
-      // Such a file keeps one copy behind the begin, so a start must be able to do without it.
-      if (journal.oldStandbyIds.some((fileId) => fileId <= last.fileId && payloads.hasEntryIn(fileId))) return false;
       // A list that is too long is searched for dead payloads only once for each new file.
       const wasSearched = this.#refusedInFileId === journal.space.currentFileId && !isFull();
       if (wasSearched && !this.#isWorth(payloads.countUpTo(last.fileId) * rowBytes, files.length)) continue;

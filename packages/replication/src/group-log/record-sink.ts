@@ -9,14 +9,13 @@
  * does no harm.
  */
 import { assert, ByteWriter } from "@cfs/core";
-import type { CfsError, Clock } from "@cfs/core";
+import type { CfsError } from "@cfs/core";
 import type { GroupEntries } from "../group-entries.ts";
 import type { GroupUpdate, Payload } from "../group-log.ts";
 import { recordOverheadBytes, writeEntry, writeHardState, writePayloadHead, writeRemoved, writeSnapshot } from "../group-record-format.ts";
 
 import { headBytesMax, recordHeaderBytes } from "@cfs/storage";
 import type { Journal } from "@cfs/storage";
-import { HeadCompressor } from "./head-compressor.ts";
 
 /** Where the records of one append went. */
 export interface Written {
@@ -56,12 +55,10 @@ export class RecordSink {
   /** The longest data or payload that fits a record. */
   readonly dataBytesMax: number;
   readonly writer: ByteWriter = new ByteWriter(1 << 16);
-  readonly compressor: HeadCompressor;
   /** Records that found no memory; what comes later queues behind them. */
   #held: HeldRecord[] = [];
 
-  constructor(journal: Journal, chunkBytes: number, clock: Pick<Clock, "monotonicMs">) {
-    this.compressor = new HeadCompressor(clock);
+  constructor(journal: Journal, chunkBytes: number) {
     this.#journal = journal;
     this.#headMax = Math.min(headBytesMax, chunkBytes - recordHeaderBytes);
     this.dataBytesMax = this.#headMax - sharedHeadBytes - 2 * recordOverheadBytes;
@@ -84,7 +81,7 @@ export class RecordSink {
   }
 
   #append(head: Uint8Array, payload: readonly Uint8Array[], written: Written, of: readonly number[]): void {
-    const { fileId, recordOffsetBytes } = this.#journal.append(payload.length === 0 ? this.compressor.shorten(head) : head, payload);
+    const { fileId, recordOffsetBytes } = this.#journal.append(head, payload);
     if (written.fileId === 0) written.fileId = fileId;
     const [bytes] = payload;
     if (bytes === undefined) return;
@@ -160,14 +157,6 @@ export class RecordSink {
     if (entry !== null) writeEntry(this.writer, group, entry, false);
     this.flush(written, [bytes], [group, index, term]);
   }
-}
-
-/** A node that forgets a term or a vote can elect two leaders. */
-export function hasVote(updates: readonly GroupUpdate[], groups: ReadonlyMap<number, GroupEntries>): boolean {
-  return updates.some(({ group, hardState }) => {
-    const held = groups.get(group)?.hardState;
-    return hardState !== null && (hardState.term !== held?.term || hardState.vote !== held.vote);
-  });
 }
 
 /** A snapshot that was overtaken while its append waited says nothing new. */

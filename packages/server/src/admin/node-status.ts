@@ -453,7 +453,7 @@ export class NodeStatus {
     const { log, overview } = this.#parts.engine;
     const files = log.files();
     let bytes = 0;
-    for (const { sizeBytes, driveIds, standbyCount } of files) bytes += sizeBytes * (driveIds.length + standbyCount);
+    for (const { sizeBytes, driveIds } of files) bytes += sizeBytes * driveIds.length;
     const { pendingBytes } = log.statistics.journal;
     return {
       appliedIndex: overview.counts.appliedIndex,

@@ -166,11 +166,7 @@ export class Metrics {
     const journal = (): JournalStatistics => log.statistics.journal;
     this.#set.gauge("cfs_journal_pending_bytes", "Bytes of the journal that are not durable yet", () => journal().pendingBytes);
     this.#set.gauge("cfs_journal_size_bytes", "Size of the journal files in one copy", () => journal().totalBytes);
-    this.#set.gauge(
-      "cfs_journal_standby_bytes",
-      "Memory with the newest part of the journal that only one drive has",
-      () => journal().standbyBytes,
-    );
+    this.#set.gauge("cfs_journal_standby_bytes", "Always 0: the journal writes all its copies", () => 0);
     this.#set.counter("cfs_journal_entries_total", "Entries appended to the journal", () => journal().appendCount);
     this.#set.counter(
       "cfs_journal_native_entries_total",

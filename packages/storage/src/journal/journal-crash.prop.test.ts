@@ -68,23 +68,13 @@ async function check(journal: Journal, log: readonly Written[], applied: number,
   expect(expected).toBe(journal.lastIndex + 1);
 }
 
-/** The power cut may have cost a drive. Then the start must refuse, or lack nothing. */
-async function openWithStandbys(bed: Bed, random: ReturnType<typeof seededRandom>, appliedIndex: number): Promise<Journal> {
-  const options = { appliedIndex, depth: 3, standbyBytesMax: 96 << 10, busyFramesMin: 2 };
+/** The power cut may have cost a drive. */
+async function openWithLosses(bed: Bed, random: ReturnType<typeof seededRandom>, appliedIndex: number): Promise<Journal> {
   const mayLose = bed.drives.length >= 3 && bed.failed.length === 0 && bed.durableIndex > 0 && random.next() < 0.5;
   const lost = mayLose ? bed.drives[Math.floor(random.next() * bed.drives.length)] : undefined;
-  try {
-    const journal = await openOn(
-      bed,
-      options,
-      bed.drives.filter((drive) => drive !== lost),
-    );
-    if (lost !== undefined) bed.failed.push(lost.path);
-    return journal;
-  } catch (reason) {
-    expect(CfsError.from(reason).message).toContain("the only copy of its last writes is missing");
-    return openOn(bed, options);
-  }
+  if (lost !== undefined) bed.failed.push(lost.path);
+  const here = bed.drives.filter((drive) => drive !== lost);
+  return openOn(bed, { appliedIndex, depth: 3 }, here);
 }
 
 async function round(
@@ -93,9 +83,9 @@ async function round(
   random: ReturnType<typeof seededRandom>,
   log: Written[],
   applied: number,
-  { salt, hasStandbys }: { salt: number; hasStandbys: boolean },
+  { salt, losesDrives }: { salt: number; losesDrives: boolean },
 ): Promise<number> {
-  const journal = await (hasStandbys ? openWithStandbys(bed, random, applied) : openOn(bed, { appliedIndex: applied, depth: 3 }));
+  const journal = await (losesDrives ? openWithLosses(bed, random, applied) : openOn(bed, { appliedIndex: applied, depth: 3 }));
   await check(journal, log, applied, bed.durableIndex);
   bed.durableIndex = journal.lastIndex;
   let isUp = true;
@@ -114,8 +104,7 @@ async function round(
       const payloadBytes = random.next() < 0.3 ? Math.floor(random.next() * 12_000) : Math.floor(random.next() * 300);
       append(journal, log, { headBytes: 4 + Math.floor(random.next() * 200), payloadBytes, salt });
     }
-    if (hasStandbys) await journal.permitOneCopy(random.next() < 0.97);
-    if (hasStandbys && isUp && bed.drives.length >= 3 && bed.failed.length === 0 && random.next() < 0.01)
+    if (losesDrives && isUp && bed.drives.length >= 3 && bed.failed.length === 0 && random.next() < 0.01)
       journal.dropDrive(bed.drives[Math.floor(random.next() * 3)].driveId, new CfsError("IO", "pulled"));
     if (random.next() < 0.05) {
       retired = Math.max(applied, journal.durableIndex - 20);
@@ -137,9 +126,9 @@ it.each([
   [true, false],
   [false, true],
 ])(
-  "an acknowledged entry survives every power cut; encrypted: %s, standbys: %s",
+  "an acknowledged entry survives every power cut; encrypted: %s, with lost drives: %s",
   { timeout: 120_000 },
-  async (isEncrypted, hasStandbys) => {
+  async (isEncrypted, losesDrives) => {
     expect.hasAssertions();
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.integer({ min: 1, max: 4 }), async (seed, driveCount) => {
@@ -151,7 +140,7 @@ it.each([
         for (let turn = 0; turn < 5; turn++) {
           bed.broken = null;
           weather.budget = Number.MAX_SAFE_INTEGER;
-          applied = await round(bed, weather, random, log, applied, { salt: turn, hasStandbys });
+          applied = await round(bed, weather, random, log, applied, { salt: turn, losesDrives });
         }
       }),
       { numRuns: Number(process.env["CFS_CRASH_RUNS"] ?? (isEncrypted ? 15 : 40)) },

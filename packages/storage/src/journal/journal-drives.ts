@@ -40,6 +40,8 @@ interface FileShape {
   readonly sizeBytes: number;
   /** Otherwise its blocks are only allotted. */
   readonly hasZeros: boolean;
+  /** No spare that was used before will do. */
+  readonly mustBeBlank: boolean;
 }
 
 const logPattern = /^(\d{10})\.log$/;
@@ -47,8 +49,6 @@ const sparePattern = /^(?:spare|blank)-[0-9a-f]{8}\.log$/;
 const fillingPattern = /^filling-[0-9a-f]{8}\.tmp$/;
 /** A drive keeps at most this many spares; more are deleted, and all of them when its space is needed for something else. */
 const sparesMax = 3;
-/** The packer frees up to so many files at once. A drive keeps them while they are a small share of its free space. */
-const [manySparesMax, manySparesShare] = [16, 1 / 16];
 /** Zeros that are written at once. */
 const fillBytes = 1024 * 1024;
 
@@ -158,10 +158,11 @@ export class JournalDrives {
 
   /**
    * Opens a file whose every block exists, writes `header` into its first block and gives it the name of `fileId`; when this returns, all of
-   * that is durable on the drive. `shape` counts only where no spare is there.
+   * that is durable on the drive. A spare keeps its size and its content.
    */
   async create(state: DriveState, fileId: number, header: Uint8Array, shape: FileShape): Promise<{ file: IoFile; path: string }> {
     if (this.#scans.has(state)) await this.#scans.get(state);
+    while (shape.mustBeBlank && !this.givesBlank(state)) await this.#io.unlink(state.spares.pop() as string);
     const spare = state.spares.pop() ?? (await this.#make(state, shape));
     const file = await this.#io.open(spare, openDurable);
     const block = await this.#io.pool.takeOrWait(blockBytes);
@@ -223,10 +224,9 @@ export class JournalDrives {
     }
   }
 
-  /** The file's content is no longer wanted: it becomes a spare when it has the size and `reuse` allows it, or goes. Its handle must be closed. */
-  async discard(state: DriveState, path: string, sizeBytes: number, reuse: "none" | "few" | "many"): Promise<void> {
-    const isRoomy = reuse === "many" && manySparesMax * sizeBytes <= manySparesShare * (await this.#io.freeBytes(state.directory));
-    if (reuse !== "none" && state.spares.length < (isRoomy ? manySparesMax : sparesMax) && sizeBytes === this.#options.fileBytes) {
+  /** The file's content is no longer wanted: it becomes a spare when it has the size and `mayReuse`, or goes. Its handle must be closed. */
+  async discard(state: DriveState, path: string, sizeBytes: number, mayReuse: boolean): Promise<void> {
+    if (mayReuse && state.spares.length < sparesMax && sizeBytes === this.#options.fileBytes) {
       const spare = `${state.directory}/${this.#randomName("spare", ".log")}`;
       try {
         await this.#io.rename(path, spare);

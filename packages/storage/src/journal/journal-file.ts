@@ -51,10 +51,6 @@ export class LogFile {
   header: FileHeader;
   /** Those that hold every record of the file. */
   readonly copies: FileCopy[] = [];
-  /** Those that get no frames for now (journal-standbys.ts). */
-  readonly standbys: FileCopy[] = [];
-  /** It has given its standbys up. It holds only payloads that other nodes have too. */
-  isExpendable = false;
   /** 0 while there is no record. */
   firstIndex = 0;
   lastIndex = 0;
@@ -78,26 +74,8 @@ export class LogFile {
   }
 
   drop(state: DriveState): FileCopy | null {
-    for (const list of [this.copies, this.standbys]) {
-      const at = list.findIndex((copy) => copy.state === state);
-      if (at >= 0) return list.splice(at, 1)[0] as FileCopy;
-    }
-    return null;
-  }
-
-  /** At a start: the copies that must have each acknowledged frame. */
-  get writtenCopies(): FileCopy[] {
-    const { hasStandbys, members } = this.header;
-    return this.copies.filter(({ state }) => hasStandbys !== true || state.drive.driveId === members[0]);
-  }
-
-  /** Keeps only the written copy, and returns the others. */
-  leaveAlone(): FileCopy[] {
-    const written = this.writtenCopies;
-    const others = [...this.copies.splice(0, Infinity, ...written), ...this.standbys.splice(0)];
-    this.header = { ...this.header, hasStandbys: false };
-    this.isExpendable = true;
-    return others.filter((copy) => !written.includes(copy));
+    const at = this.copies.findIndex((copy) => copy.state === state);
+    return at < 0 ? null : (this.copies.splice(at, 1)[0] as FileCopy);
   }
 }
 

@@ -5,7 +5,7 @@
  * Invariants: a file id is used once; a file takes frames only when its header is durable on every
  * copy it has then. A drive that failed holds no copy that counts. While two drives are healthy, a
  * file that is written has two copies, unless the plan has one: where a failure leaves fewer, a new
- * copy is made before anything more is acknowledged. Standbys count (journal-standbys.ts).
+ * copy is made before anything more is acknowledged.
  */
 import { assert, CfsError } from "@cfs/core";
 
@@ -19,8 +19,6 @@ import { blockBytes, encodeHeader, membersMax, roundUp } from "./journal-format.
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
 import { drivesInTurn, drivesToAdd } from "./journal-plan.ts";
 import type { JournalPlan } from "./journal-plan.ts";
-import { JournalStandbys } from "./journal-standbys.ts";
-import type { JournalTail } from "./journal-tail.ts";
 import { RecordSizes } from "./record-sizes.ts";
 
 /**
@@ -37,9 +35,6 @@ export interface FilesListener {
   /** A file that is to be made begins to wait for space. */
   onSpace(): void;
   whenWritten(file: LogFile): Promise<void>;
-  /** Native code must not write to a file whose copies change. */
-  recall(): void;
-  rollIfIdle(): boolean;
   /** No copy can be made or is left. */
   onBroken(reason: Error): void;
   /** `isAsked`: the owner of the log said so, for reasons of its own. */
@@ -66,7 +61,6 @@ export class JournalFiles {
   /** Files that no drive had space for when it was tried last. */
   readonly #lacking: Set<LogFile> = new Set();
   readonly recordSizes: RecordSizes;
-  readonly standbys: JournalStandbys;
   plan: JournalPlan;
   #current: LogFile | null = null;
   #next: LogFile | null = null;
@@ -75,24 +69,23 @@ export class JournalFiles {
   #epochBaseIndex = 0;
   #isClosing = false;
 
-  constructor(parts: JournalParts, settings: JournalSettings, tail: JournalTail, listener: FilesListener) {
+  constructor(parts: JournalParts, settings: JournalSettings, listener: FilesListener) {
     this.#parts = parts;
     this.#settings = settings;
     this.plan = settings;
     this.#listener = listener;
     this.drives = new JournalDrives(parts.io, parts.random, { fileBytes: settings.fileBytes });
     this.recordSizes = new RecordSizes(parts.clock, () => this.#leaveUnfilled());
-    this.standbys = new JournalStandbys(parts, settings, this, tail, () => listener.rollIfIdle());
   }
 
   /** What the file gets may be acknowledged. */
-  hasEnoughCopies({ copies, standbys }: LogFile): boolean {
-    return copies.length > 0 && copies.length + standbys.length >= this.requiredCopies;
+  hasEnoughCopies({ copies }: LogFile): boolean {
+    return copies.length >= Math.max(1, this.requiredCopies);
   }
 
-  /** Only zeros tell a torn write from a damaged one, where no other copy or node can. */
+  /** Only zeros tell a torn write from a damaged one, where no other copy can. */
   get #needsZeros(): boolean {
-    return this.wantedCopies === 1 && !this.standbys.isPermitted;
+    return this.wantedCopies === 1;
   }
 
   /** Copies that something must have before it is acknowledged. */
@@ -219,18 +212,7 @@ export class JournalFiles {
       this.#again.add(file);
       return;
     }
-    if (this.standbys.has(file)) this.#listener.recall();
-    this.#own(file, this.#ensure(file));
-  }
-
-  /** The file takes no frames until `work` has ended, which begins when none is in flight. */
-  change(file: LogFile, work: () => Promise<void>): void {
-    this.#listener.recall();
-    this.#own(file, this.#listener.whenWritten(file).then(work));
-  }
-
-  #own(file: LogFile, work: Promise<void>): void {
-    const made = work.finally(() => this.#lacking.delete(file));
+    const made = this.#ensure(file).finally(() => this.#lacking.delete(file));
     const task = made.then(
       () => this.#taskDone(file),
       (reason: unknown) => {
@@ -276,11 +258,10 @@ export class JournalFiles {
   }
 
   async #ensure(file: LogFile): Promise<void> {
-    if (file.header.hasStandbys === true) await this.standbys.end(file);
     while (this.lacksCopies(file) && !this.#isClosing) {
       if (file.copies.length === 0 && file.sentBytes > blockBytes) break;
       const states = this.#choose(file);
-      if (states.length === 0 && (file.isExpendable || this.hasEnoughCopies(file))) break;
+      if (states.length === 0 && this.hasEnoughCopies(file)) break;
       if (states.length === 0) {
         // A smaller file may fit; where not even that does, something must be given back first.
         if (file.copies.length > 0 || !this.#shrink(file)) await this.#waitForSpace(file);
@@ -292,7 +273,7 @@ export class JournalFiles {
       file.header.members.length === Math.min(membersMax, file.copies.length) &&
       file.header.members.every((id) => file.driveIds.includes(id));
     if (!isNamed && file.copies.length > 0 && !this.#isClosing) await this.rewriteHeaders(file);
-    if (file.copies.length === 0 && !file.isExpendable && !this.#isClosing)
+    if (file.copies.length === 0 && !this.#isClosing)
       throw new CfsError("IO", `no copy of journal file ${file.fileId} is left on a healthy drive`);
   }
 
@@ -329,7 +310,7 @@ export class JournalFiles {
   async #addCopies(file: LogFile, states: readonly DriveState[]): Promise<void> {
     const members = [...file.driveIds, ...states.map((state) => state.drive.driveId)].slice(0, membersMax);
     const generation = file.copies.length === 0 ? file.header.generation : file.header.generation + 1;
-    const isBlank = file.header.isBlank && states.every((state) => this.drives.givesBlank(state));
+    const isBlank = file.header.isBlank && (this.#needsZeros || states.every((state) => this.drives.givesBlank(state)));
     file.header = { ...file.header, members, generation, isBlank };
     const header = encodeHeader(file.header, this.#parts.crc32c);
     const made = await Promise.all(states.map((state) => unlessDropped(state, () => this.#addCopy(file, state, header))));
@@ -341,7 +322,7 @@ export class JournalFiles {
     try {
       const { sizeBytes } = file.header;
       const hasZeros = sizeBytes === this.#settings.fileBytes && (this.#needsZeros || !this.recordSizes.areLarge);
-      const made = await this.drives.create(state, file.fileId, header, { sizeBytes, hasZeros });
+      const made = await this.drives.create(state, file.fileId, header, { sizeBytes, hasZeros, mustBeBlank: this.#needsZeros });
       copy = { state, file: made.file, path: made.path };
       if (file.sentBytes > blockBytes) await this.#listener.whenWritten(file).then(copyFrames.bind(null, this.#parts, file, copy));
       if (!state.isHealthy) throw new CfsError("IO", `${state.drive.path} is no longer in use`);
@@ -380,33 +361,22 @@ export class JournalFiles {
   async rewriteHeaders(file: LogFile): Promise<void> {
     file.header = { ...file.header, members: file.driveIds.slice(0, membersMax), generation: file.header.generation + 1 };
     const header = encodeHeader(file.header, this.#parts.crc32c);
-    await Promise.all([...file.copies].map((copy) => this.insist(file, copy, () => this.#putHeader(copy, header))));
+    await Promise.all([...file.copies].map((copy) => this.#insist(file, copy, header)));
   }
 
-  /** Repeats `write` while it lacks space. False: the drive was dropped, or the journal closes. */
-  async insist(file: LogFile, copy: FileCopy, write: () => Promise<void>): Promise<boolean> {
-    while (!(await unlessDropped(copy.state, () => this.#attempt(copy, write)))) {
-      if (!copy.state.isHealthy || this.#isClosing) return false;
+  /** Repeats the write while it lacks space, until the drive is dropped or the journal closes. */
+  async #insist(file: LogFile, copy: FileCopy, header: Uint8Array): Promise<void> {
+    while (!(await unlessDropped(copy.state, () => this.writeHeader(copy, header))) && copy.state.isHealthy && !this.#isClosing)
       await this.#waitForSpace(file);
-    }
-    return true;
   }
 
   /** False when it failed. A file system that copies on write may lack space even for this. */
-  writeHeader(copy: FileCopy, header: Uint8Array): Promise<boolean> {
-    return this.#attempt(copy, () => this.#putHeader(copy, header));
-  }
-
-  #putHeader(copy: FileCopy, header: Uint8Array): Promise<void> {
-    return withPages(this.#parts.io, blockBytes, (block) => {
-      block.set(header);
-      return this.#parts.io.write(copy.file, [block], 0);
-    });
-  }
-
-  async #attempt(copy: FileCopy, write: () => Promise<void>): Promise<boolean> {
+  async writeHeader(copy: FileCopy, header: Uint8Array): Promise<boolean> {
     try {
-      await write();
+      await withPages(this.#parts.io, blockBytes, (block) => {
+        block.set(header);
+        return this.#parts.io.write(copy.file, [block], 0);
+      });
       return true;
     } catch (reason) {
       this.#writeFailed(copy.state, CfsError.from(reason));
@@ -438,7 +408,6 @@ export class JournalFiles {
       const copy = file?.drop(state) ?? null;
       if (copy !== null) this.#abandon(copy);
     }
-    for (const file of this.standbys.files) this.ensure(file);
     this.#listener.onDriveFailed(state.drive, reason, isAsked);
     this.ensureNext();
     for (const file of this.#tasks.keys()) this.ensure(file);
@@ -449,16 +418,10 @@ export class JournalFiles {
     for (const wake of [...this.#spaceWaiters]) wake();
   }
 
-  /** No start needs the file. Other nodes have its payloads too, so one copy is enough. */
-  async releaseStandbys(file: LogFile): Promise<void> {
-    if (!this.isBusy(file)) await Promise.all(this.standbys.release(file).map((copy) => this.#discardCopy(copy)));
-  }
-
   /** The file's content is no longer wanted, on any copy. */
   async discard(file: LogFile): Promise<void> {
     this.files.delete(file.fileId);
     await this.settled(file);
-    if (this.standbys.has(file)) await this.releaseStandbys(file);
     const copies = file.copies.splice(0);
     await Promise.all(copies.map((copy) => this.#discardCopy(copy)));
     this.#wakeSpaceWaiters();
@@ -467,8 +430,7 @@ export class JournalFiles {
   async #discardCopy(copy: FileCopy): Promise<void> {
     try {
       await this.#parts.io.close(copy.file);
-      const reuse = this.#needsZeros ? "none" : this.standbys.isPermitted ? "many" : "few";
-      await this.drives.discard(copy.state, copy.path, copy.file.sizeBytes, reuse);
+      await this.drives.discard(copy.state, copy.path, copy.file.sizeBytes, !this.#needsZeros);
       copy.state.fullUntilMs = 0;
     } catch (reason) {
       if (copy.state.isHealthy) this.dropDrive(copy.state, CfsError.from(reason));
@@ -484,13 +446,10 @@ export class JournalFiles {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.recordSizes.watch(null);
-    this.standbys.permit(false);
     this.#wakeSpaceWaiters();
     while (this.#tasks.size > 0) await Promise.all(this.#tasks.values());
     const files = [...this.files.values(), ...(this.#next === null ? [] : [this.#next])];
-    // A start that has failed has not filled the standbys that it found.
-    for (const file of files) if (file.header.hasStandbys === true && this.#current !== null) await this.standbys.end(file);
-    const copies = [...this.strays, ...files.flatMap((file) => [...file.copies, ...file.standbys])];
+    const copies = [...this.strays, ...files.flatMap((file) => file.copies)];
     const outcomes = await Promise.allSettled(copies.map((copy) => this.#parts.io.close(copy.file)));
     const failures = outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason as unknown] : []));
     if (failures.length > 0) throw new AggregateError(failures, "journal files could not be closed");

@@ -70,7 +70,7 @@ export interface FileHeader {
   readonly generation: number;
   /** Every copy was zeros before this use of the file. */
   readonly isBlank: boolean;
-  /** Only the first member may have all frames (journal-standbys.ts). Never set before rules 11. */
+  /** Only the first member may have all frames (journal-standbys.ts). Only release 0.4.0 set it. */
   readonly hasStandbys?: boolean;
   readonly clusterId: string;
   readonly nodeId: string;

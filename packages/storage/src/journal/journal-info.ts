@@ -12,9 +12,6 @@ export interface JournalFileInfo {
   readonly lastIndex: number;
   readonly sizeBytes: number;
   readonly usedBytes: number;
-  /** Copies beside those of `driveIds`, which lack frames for now. */
-  readonly standbyCount: number;
-  readonly isExpendable: boolean;
   readonly driveIds: readonly string[];
 }
 
@@ -38,8 +35,6 @@ export interface JournalStatistics extends Readonly<WriterCounts>, Readonly<File
   readonly durableIndex: number;
   readonly pendingBytes: number;
   readonly cachedBytes: number;
-  /** Memory with frames that only one drive has. */
-  readonly standbyBytes: number;
   readonly fileCount: number;
   /** Of one copy. */
   readonly totalBytes: number;

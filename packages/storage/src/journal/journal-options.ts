@@ -51,10 +51,6 @@ export interface JournalOptions {
   readonly pendingBytesMax?: number;
   /** Recent log kept in memory for reads, and the memory that small loads need; default 48 MiB. */
   readonly cacheBytes?: number;
-  /** Memory for the frames that standbys lack; default 0: `permitOneCopy` changes nothing. */
-  readonly standbyBytesMax?: number;
-  /** Copies stand by from so many frames in 5 s, down to a quarter of it; default 128. */
-  readonly busyFramesMin?: number;
   /** The owner calls `flush` after its appends, which saves a turn of the loop; default false. */
   readonly isFlushedByOwner?: boolean;
   /** Memory is taken in pieces of this size, which bound a record too: a power of two up to 2 MiB; default 1 MiB. */
@@ -79,8 +75,6 @@ export function settingsOf(options: JournalOptions): JournalSettings {
     depth: 2,
     pendingBytesMax: 64 * mebibyte,
     cacheBytes: 48 * mebibyte,
-    standbyBytesMax: 0,
-    busyFramesMin: 128,
     isFlushedByOwner: false,
     chunkBytes: mebibyte,
     totalBytesMax: 4096 * mebibyte,

@@ -1,7 +1,8 @@
 /** Spare files: kept where the next file needs them, never more, and given back when their drive needs the space. */
 import { expect, test } from "vitest";
 import type { Bed } from "./testing/journal-bed.ts";
-import { appendOne, bedWith, durable, openOn, quiet } from "./testing/journal-bed.ts";
+import { logName } from "./journal-drives.ts";
+import { appendOne, bedWith, durable, openOn, quiet, surgery } from "./testing/journal-bed.ts";
 
 async function spares(bed: Bed, drive = "/d0"): Promise<string[]> {
   return (await bed.memory.list(`${drive}/journal`)).filter((one) => one.startsWith("spare-"));
@@ -46,4 +47,20 @@ test("spares are given back when they are asked for, and the log goes on without
   await quiet(200);
   expect(bed.failed).toEqual([]);
   await journal.close();
+});
+
+test("a lone copy takes no used spare that it finds, so that damage at its end does not pass for a tear", async () => {
+  const bed = await bedWith();
+  const before = await openOn(bed);
+  for (let count = 0; count < 30; count++) await durable(before, bed, appendOne(before, 4096).index);
+  await before.retire(30, () => false);
+  await before.close();
+  expect((await bed.io.list("/d0/journal")).filter((name) => name.startsWith("spare-"))).not.toEqual([]);
+  const open = () => openOn(bed, { appliedIndex: 30, acceptMissing: true }, bed.drives.slice(0, 1));
+  const journal = await open();
+  const { index, fileId, recordOffsetBytes } = appendOne(journal, 4096);
+  await durable(journal, bed, index);
+  bed.memory.crash();
+  await surgery(bed, `/d0/journal/${logName(fileId)}`, (bytes) => void (bytes[recordOffsetBytes + 200] ^= 1));
+  await expect(open()).rejects.toMatchObject({ code: "CORRUPT" });
 });

@@ -29,6 +29,7 @@ import type { FileChain, Recovered, ScanFile } from "./journal-recovery.ts";
 import { damageError, firstToScan, indexBounds, recover, stepsAfterLoss } from "./journal-recovery.ts";
 import { scanCopy } from "./journal-scan.ts";
 import type { CopyScan } from "./journal-scan.ts";
+import { endStandbys, mustHaveWrittenCopy, removeStandbys, writtenCopies } from "./journal-standbys.ts";
 import { findDamage } from "./journal-tear.ts";
 import type { LogEnd } from "./journal-tear.ts";
 
@@ -38,6 +39,8 @@ export interface Started {
   readonly beginIndex: number;
   readonly epoch: number;
   readonly nextFileId: number;
+  /** The fewest copies that the newest records had. */
+  readonly copyCount: number;
   readonly chains: readonly FileChain[];
   /** Files without an entry that counts. */
   readonly empty: readonly LogFile[];
@@ -89,7 +92,7 @@ export async function startJournal(
   if (first !== undefined && failed.length === drives.length) throw first.reason;
   const headless: Headless[] = [];
   const all = groupCopies(found, settings, headless);
-  // Only a file that has given up its standbys has one copy, while the plan has more.
+  // Release 0.4.0 left old files with one copy, while the plan has more.
   const fatal = headless.find(({ copies }) => copies.length > 1 || settings.copyCount === 1 || drives.length === 1);
   if (fatal !== undefined) throw headerError(fatal);
   for (const file of all) {
@@ -114,12 +117,14 @@ export async function startJournal(
     file.lastIndex = appliedIndex;
     file.endBytes = file.header.sizeBytes;
     file.sentBytes = file.endBytes;
-    if (file.header.hasStandbys === true) for (const copy of file.leaveAlone()) files.strays.add(copy);
+    for (const copy of removeStandbys(file)) files.strays.add(copy);
   });
   for (const file of all.slice(begin)) await mustHaveWrittenCopy(file, scan, settings);
   const used = await usedFiles(parts, all.slice(begin), firsts.slice(begin));
   const recovered = await recover(used, scan, appliedIndex);
   await refuseDamage(parts, { all, used }, recovered, scan);
+  const newest = all.filter(({ fileId }) => fileId >= (recovered.chains.at(-1)?.file.fileId ?? 0));
+  const copyCount = Math.min(files.wantedCopies, ...newest.map((file) => writtenCount(file, here)));
   for (const chain of recovered.chains) await settleChain(parts, files, chain, counts);
   const kept = new Set(recovered.chains.map((chain) => chain.file));
   const { lastIndex, chains, voidCount, unreadableCount } = recovered;
@@ -129,9 +134,15 @@ export async function startJournal(
     beginIndex: appliedIndex + 1,
     epoch: Math.max(0, ...all.map((file) => file.header.epoch)) + 1,
     nextFileId: Math.max(0, ...found.map((one) => one.fileId)) + 1,
+    copyCount,
     chains,
     empty: all.slice(begin).filter((file) => !kept.has(file)),
   };
+}
+
+/** A drive that is away may have left before the last writes, so it does not count. */
+function writtenCount({ header }: LogFile, here: readonly JournalDrive[]): number {
+  return header.hasStandbys === true ? 1 : here.filter(({ driveId }) => header.members.includes(driveId)).length;
 }
 
 async function findCopies(parts: JournalParts, files: JournalFiles, drive: JournalDrive): Promise<FoundCopy[]> {
@@ -222,24 +233,6 @@ function checkMembers(files: readonly LogFile[], drives: readonly JournalDrive[]
     "mount these drives, give each with --data, and start again; if they are lost forever, start once with --degraded, " +
     "which loses the data that only they have, and then run: cfs fsck";
   throw new CfsError("NO_DEVICE", message, { details: { fileId: newest.fileId, missingCount: missing.length, next } });
-}
-
-/** Standbys lack votes and entries that other nodes count on. So `acceptMissing` does not apply. */
-async function mustHaveWrittenCopy(file: LogFile, scan: ScanFile, settings: JournalSettings): Promise<void> {
-  const { header, writtenCopies } = file;
-  if (header.hasStandbys !== true) return;
-  const [copy] = writtenCopies;
-  // What cannot be read would pass for the end of the log.
-  const isThere = copy !== undefined && copy.file.sizeBytes >= header.sizeBytes;
-  if (isThere && (await scan(file))[file.copies.indexOf(copy)]?.unreadableCount === 0) return;
-  const fault = copy === undefined ? "missing" : "unreadable";
-  const drive = settings.driveName(header.members[0] as string);
-  const next =
-    "bring that drive back, and start again; if it is lost, keep the other drives as they are, " +
-    'and see "Journal and state" in docs/operating/drives.md';
-  throw new CfsError("NO_DEVICE", `the server has crashed under load, and the only copy of its last writes is ${fault}: ${drive}`, {
-    details: { fileId: header.fileId, next },
-  });
 }
 
 async function repairHeaders(
@@ -361,7 +354,7 @@ async function settleChain(parts: JournalParts, files: JournalFiles, chain: File
     try {
       if (whole !== null) await copyRuns(parts, chain, missing, whole, copy);
       else await copyRecords(parts, chain, missing, copies, copy);
-      if (!file.writtenCopies.includes(copy)) continue;
+      if (!writtenCopies(file).includes(copy)) continue;
       counts.repairedCount += missing.length;
       parts.log.warn("copied missing entries of a journal file from another drive", { path: copy.path, count: missing.length });
     } catch (reason) {
@@ -369,7 +362,8 @@ async function settleChain(parts: JournalParts, files: JournalFiles, chain: File
       if (copy.state.isHealthy) files.dropDrive(copy.state, CfsError.from(reason));
     }
   }
-  if (file.copies.length < files.requiredCopies || file.header.hasStandbys === true) {
+  await endStandbys(files, file);
+  if (file.copies.length < files.requiredCopies) {
     files.ensure(file);
     await files.settled(file);
   }

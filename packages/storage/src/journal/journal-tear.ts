@@ -9,6 +9,7 @@
 import { readFully, withPages } from "./journal-file.ts";
 import type { FileCopy, FileParts, LogFile } from "./journal-file.ts";
 import { blockBytes, countFilled, decodeFrame, sectorBytes } from "./journal-format.ts";
+import { writtenCopies } from "./journal-standbys.ts";
 
 /** `absent`: no part of a further frame is there. `unknown`: nothing can be said. */
 type Verdict = "absent" | "torn" | "damaged" | "unknown";
@@ -33,8 +34,11 @@ export async function findDamage(
   for (const { file, end } of files) {
     if (!file.header.isBlank) return null;
     const from = end ?? { endBytes: blockBytes, frameOffsetBytes: blockBytes };
-    const verdicts = await Promise.all(file.writtenCopies.map((copy) => judge(parts, file, copy, from).catch((): Verdict => "unknown")));
-    if (verdicts.every((verdict) => verdict === "damaged")) return file.writtenCopies.map(({ path }) => path).join(", ");
+    const verdicts = await Promise.all(writtenCopies(file).map((copy) => judge(parts, file, copy, from).catch((): Verdict => "unknown")));
+    if (verdicts.every((verdict) => verdict === "damaged"))
+      return writtenCopies(file)
+        .map(({ path }) => path)
+        .join(", ");
     if (!verdicts.every((verdict) => verdict === "absent")) return null;
   }
   return null;

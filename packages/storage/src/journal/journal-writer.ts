@@ -60,12 +60,10 @@ export class JournalWriter {
     this.#tail = tail;
     this.#loans = new JournalLoans(tail, parts.crc32c, () => this.recall());
     this.#flush = () => this.#turnEnded();
-    this.files = new JournalFiles(parts, settings, tail, {
+    this.files = new JournalFiles(parts, settings, {
       onReady: (file) => this.#fileReady(file),
       onSpace: () => this.#spaceChanged(),
       whenWritten: (file) => this.#whenWritten(file),
-      recall: () => this.recall(),
-      rollIfIdle: () => this.#rollIfIdle(),
       onBroken: (reason) => this.#break(reason),
       onDriveFailed: (drive, reason, isAsked) => this.#driveFailed(drive, reason, isAsked),
     });
@@ -129,13 +127,6 @@ export class JournalWriter {
     this.#mustRoll = false;
   }
 
-  #rollIfIdle(): boolean {
-    this.recall();
-    if (this.#pendingBytes > 0 || this.#broken !== null || this.#isClosing || this.current.firstIndex === 0) return false;
-    this.#roll();
-    return true;
-  }
-
   append(head: Uint8Array, payload: readonly Uint8Array[]): RecordPlace {
     if (this.#broken !== null) throw this.#broken;
     assert(!this.#isClosing, "nothing is appended after close");
@@ -170,7 +161,6 @@ export class JournalWriter {
   lend(borrower: JournalBorrower): boolean {
     const { current, files } = this;
     if (this.#pendingBytes > 0 || this.#mustRoll || this.#isClosing || !this.hasRoom || this.lacksSpace) return false;
-    files.standbys.review(current, this.#durableIndex);
     if (files.isBusy(current) || !files.hasEnoughCopies(current)) return false;
     return this.#loans.begin(borrower, current, this);
   }
@@ -187,7 +177,6 @@ export class JournalWriter {
     this.#lastIndex = news.lastIndex;
     for (const milliseconds of news.writeMs) this.#listener.onSynced?.(milliseconds);
     this.files.recordSizes.wake();
-    this.files.standbys.sent(loan.file, news.writeMs.length);
     if (news.flight.length > 0) this.#adoptFlight(loan);
     assert(this.#pendingBytes > 0 || this.#durableIndex === this.#lastIndex, "each lent record is durable or in flight");
     loan.borrower.onEnded(records, news);
@@ -262,7 +251,7 @@ export class JournalWriter {
       if (!this.files.hasEnoughCopies(frame.file)) return this.files.ensure(frame.file);
       this.#queue.shift();
       const views = this.#launch(frame);
-      for (const copy of [...this.files.standbys.targetsOf(frame.file)]) this.#write(frame, copy, views);
+      for (const copy of [...frame.file.copies]) this.#write(frame, copy, views);
     }
   }
 
@@ -270,14 +259,12 @@ export class JournalWriter {
   #launch(frame: Frame): readonly Uint8Array[] {
     const { chunk, file } = frame;
     const view = new Uint8Array(chunk.taken.buffer, chunk.taken.byteOffset + frame.chunkBegin, frame.sizeBytes);
-    const copies = this.files.standbys.targetsOf(file);
-    frame.outstanding = new Set(copies);
+    frame.outstanding = new Set(file.copies);
     frame.submittedMs = this.#parts.clock.monotonicMs();
-    chunk.writeCount += copies.length;
+    chunk.writeCount += file.copies.length;
     file.sentBytes = frame.offsetBytes + frame.sizeBytes;
     this.#flight.push(frame);
     this.files.recordSizes.wake();
-    this.files.standbys.sent(file, 1);
     this.counts.frameCount++;
     this.counts.frameBytes += frame.sizeBytes;
     this.#watch();
@@ -382,7 +369,6 @@ export class JournalWriter {
 
   #afterDurable(): void {
     if (this.#tail.heldBytes > this.#settings.cacheBytes) this.#tail.trim();
-    if (!this.#isClosing) this.files.standbys.review(this.current, this.#durableIndex);
     this.offerRoom();
     if (this.#pendingBytes === 0) this.#onIdle?.();
   }
@@ -421,7 +407,6 @@ export class JournalWriter {
     const late = new Set<DriveState>();
     for (const frame of this.#flight) {
       if (now - frame.submittedMs < this.#settings.stallMs) continue;
-      if (this.files.standbys.has(frame.file)) this.files.ensure(frame.file);
       if (frame.doneCount === 0 && (frame.outstanding?.size ?? 0) >= frame.file.copies.length) continue;
       for (const copy of frame.outstanding ?? []) late.add(copy.state);
     }

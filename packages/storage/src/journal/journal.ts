@@ -41,6 +41,7 @@ export class Journal {
   /** What recovery found; let go with the first append. */
   #chains: readonly FileChain[] = [];
   #beginAtStart = 1;
+  #copiesAtStart = 0;
   #isAppending = false;
   #closing: Promise<void> | null = null;
 
@@ -80,6 +81,7 @@ export class Journal {
     const started = await startJournal(this.#parts, this.#writer.files, drives, this.#settings, this.#counts);
     this.#chains = started.chains;
     this.#beginAtStart = started.beginIndex;
+    this.#copiesAtStart = started.copyCount;
     if (this.#settings.appliedIndex === null) this.#writer.beginIndex = started.beginIndex;
     this.#writer.files.beginEpoch(started.epoch, started.lastIndex, started.nextFileId);
     // What holds no entry that counts can go first: it becomes the new file, so that a start needs
@@ -95,6 +97,14 @@ export class Journal {
 
   get durableIndex(): number {
     return this.#writer.durableIndex;
+  }
+
+  /**
+   * The fewest copies that the newest records had when the journal opened. Damage on so many drives
+   * can look like a torn write, so that the start has dropped acknowledged records.
+   */
+  get copiesAtStart(): number {
+    return this.#copiesAtStart;
   }
 
   /** The first entry that a start needs, where the log keeps it. */
@@ -279,41 +289,15 @@ export class Journal {
 
   /**
    * Lets go of the files whose entries are all at or below `upToIndex` (durable in the state) and
-   * of which `isFileLive` says no to living payloads. Returns how many. The others lose
-   * their standbys.
+   * of which `isFileLive` says no to living payloads. Returns how many.
    */
   async retire(upToIndex: number, isFileLive: (fileId: number) => boolean): Promise<number> {
     const { files, current } = this.#writer;
     const old = [...files.files.values()].filter((file) => file !== current && file.lastIndex <= Math.min(upToIndex, this.durableIndex));
     const gone = old.filter((file) => file.readerCount === 0 && !isFileLive(file.fileId));
     for (const file of gone) await files.discard(file);
-    for (const file of old) if (files.standbys.has(file)) await files.releaseStandbys(file);
     if (gone.length > 0) this.#writer.offerRoom();
     return gone.length;
-  }
-
-  /** Whether the cluster can afford to lose this journal with one drive (journal-standbys.ts). */
-  async permitOneCopy(isPermitted: boolean): Promise<void> {
-    const { files } = this.#writer;
-    if (this.#closing !== null) return;
-    files.standbys.permit(isPermitted);
-    if (!files.standbys.isPermitted) await this.#protect((file) => file.isExpendable);
-  }
-
-  /** While this holds, frames also go to the standbys. */
-  writeAllCopies(isWanted: boolean): void {
-    this.recall();
-    this.#writer.files.standbys.areWritten = isWanted;
-  }
-
-  /** Frames come so often that copies may stand by. */
-  get isLoaded(): boolean {
-    return this.#writer.files.standbys.isLoaded;
-  }
-
-  /** The files before the current one that are in memory, until `retire` passes their entries. */
-  get oldStandbyIds(): number[] {
-    return this.#writer.files.standbys.files.flatMap((file) => (file === this.#writer.current ? [] : file.fileId));
   }
 
   /**
@@ -321,16 +305,12 @@ export class Journal {
    * other; returns how many files got some. To be called after such an event; new files have theirs
    * anyway.
    */
-  protect(): Promise<number> {
-    return this.#protect(() => true);
-  }
-
-  async #protect(isMeant: (file: LogFile) => boolean): Promise<number> {
+  async protect(): Promise<number> {
     const { files } = this.#writer;
     let count = 0;
     for (const file of [...files.files.values()]) {
       const had = file.copies.length;
-      if (had === 0 || !isMeant(file) || !files.lacksCopies(file) || this.#closing !== null || this.#writer.broken !== null) continue;
+      if (had === 0 || !files.lacksCopies(file) || this.#closing !== null || this.#writer.broken !== null) continue;
       file.readerCount++;
       this.recall();
       files.ensure(file);
@@ -348,20 +328,15 @@ export class Journal {
   async place(plan: JournalPlan): Promise<boolean> {
     const { files } = this.#writer;
     if (this.#closing !== null || this.#writer.broken !== null) return false;
-    const becomesLone = plan.copyCount === 1 && files.plan.copyCount > 1;
-    const isNew = plan !== files.plan;
-    const isMeant = (file: LogFile): boolean => isNew || !(file.isExpendable || files.standbys.has(file));
-    if (isNew) this.recall();
+    if (plan !== files.plan) this.recall();
     files.plan = plan;
-    // A lone copy needs a file of zeros.
-    if (becomesLone) for (const driveId of plan.preferredIds) await this.giveBackSpares(driveId);
     const renewing = files.renewNext();
     const isReady = files.isNextReady;
     await renewing;
-    await this.#protect(isMeant);
+    await this.protect();
     if (!isReady || !files.isNextReady) return false;
     if (this.#writer.current.copies.length > files.wantedCopies) this.#writer.leaveFile();
-    return [...files.files.values()].every((file) => file.copies.length === 0 || !isMeant(file) || !files.lacksCopies(file));
+    return [...files.files.values()].every((file) => file.copies.length === 0 || !files.lacksCopies(file));
   }
 
   /**
@@ -443,8 +418,6 @@ export class Journal {
       lastIndex: file.lastIndex,
       sizeBytes: file.header.sizeBytes,
       usedBytes: file.endBytes,
-      standbyCount: file.standbys.length,
-      isExpendable: file.isExpendable,
       driveIds: file.driveIds,
     }));
   }
@@ -456,7 +429,6 @@ export class Journal {
       durableIndex,
       pendingBytes,
       cachedBytes: this.#tail.heldBytes,
-      standbyBytes: files.standbys.usedBytes,
       fileCount: files.files.size,
       totalBytes: files.totalBytes,
       ...counts,

@@ -1,7 +1,6 @@
 /** What a state store is built from, and its settings with their defaults. */
 import type { Clock, Logger, Random } from "@cfs/core";
 
-import type { PendingWrites } from "./pending-writes.ts";
 import type { EngineOptions, RocksEngine } from "./rocks-engine.ts";
 import { StateMemory } from "./state-memory.ts";
 
@@ -68,17 +67,6 @@ export function optionsOf(options: MirroredKvOptions): KvSettings {
     valueRuleOf: () => null,
     ...options,
   };
-}
-
-/** A flush costs blocks on each copy, however little it has. The journal has all that waits. */
-const patientDelayMs = 20_000;
-/** Each scan looks at all pending writes. */
-const patientWritesMax = 2_048;
-
-/** How long the pending writes may wait; null: not at all. */
-export function flushDelayOf(settings: KvSettings, { sizeBytes, writeCount }: PendingWrites, isPatient: boolean): number | null {
-  if (sizeBytes >= settings.flushBytes || (isPatient && writeCount >= patientWritesMax)) return null;
-  return isPatient ? patientDelayMs : settings.flushDelayMs;
 }
 
 export interface Member {

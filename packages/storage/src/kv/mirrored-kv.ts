@@ -19,7 +19,7 @@ import { lacksSpace } from "../device/lack-of-space.ts";
 import { AbandonableEngines } from "./abandonable-engines.ts";
 import type { Marker, StoredBatch } from "./rocks-engine.ts";
 import { encodeBatch, keyEnd, RocksEngine } from "./rocks-engine.ts";
-import { flushDelayOf, optionsOf } from "./kv-options.ts";
+import { optionsOf } from "./kv-options.ts";
 import type { Engine, KvSettings, Member, MirroredKvListener, MirroredKvOptions, MirroredKvParts } from "./kv-options.ts";
 import { BatchNotes } from "./last-batch.ts";
 import type { Changed } from "./last-batch.ts";
@@ -59,8 +59,6 @@ export class MirroredKv implements SnapshotKv {
   #waiters: { readonly sequence: number; resolve(): void; reject(reason: Error): void }[] = [];
   #roomWaiters: { resolve(): void; reject(reason: Error): void }[] = [];
   readonly #resyncs: Set<Promise<void>> = new Set();
-  /** A few pending writes wait long for company (decision 0118). */
-  isPatient = false;
 
   private constructor(
     parts: MirroredKvParts,
@@ -297,9 +295,8 @@ export class MirroredKv implements SnapshotKv {
 
   #schedule(): void {
     if (!this.#pending.hasTakeable() || this.#isFlushing) return;
-    const delayMs = flushDelayOf(this.#options, this.#pending, this.isPatient);
-    if (delayMs === null || this.#waiters.length > 0) return this.#startFlush();
-    this.#cancelDelay ??= this.#parts.clock.after(delayMs, () => {
+    if (this.#pending.sizeBytes >= this.#options.flushBytes || this.#waiters.length > 0) return this.#startFlush();
+    this.#cancelDelay ??= this.#parts.clock.after(this.#options.flushDelayMs, () => {
       this.#cancelDelay = null;
       this.#startFlush();
     });

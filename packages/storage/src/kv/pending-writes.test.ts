@@ -49,5 +49,4 @@ test("a flush leaves out the long values that it also replaces", () => {
   const pending = new PendingWrites();
   for (const size of [200, 0, 300, 1]) pending.write([{ key: "a", value: size === 0 ? null : new Uint8Array(size) }]);
   expect(pending.take()?.writes.map(({ value }) => value?.length)).toEqual([undefined, 300, 1]);
-  expect(pending.writeCount).toBe(0);
 });

@@ -50,8 +50,6 @@ export class PendingWrites {
   readonly #batches: Fifo<Batch> = new Fifo();
   #sequence = 0;
   #sizeBytes = 0;
-  /** Of batches not yet taken. */
-  writeCount = 0;
 
   /** The last batch that was written. */
   get sequence(): number {
@@ -71,7 +69,6 @@ export class PendingWrites {
     const sizeBytes = writes.reduce((sum, { key, value }) => sum + entryBytes + key.length + (value?.length ?? 0), 0);
     const batch = { sequence: ++this.#sequence, writes, sizeBytes };
     this.#sizeBytes += sizeBytes;
-    this.writeCount += writes.length;
     this.#batches.push(batch);
     this.#unread.push(batch);
   }
@@ -114,7 +111,6 @@ export class PendingWrites {
       this.#batches.shift();
     }
     assert(last !== null, "something was taken");
-    this.writeCount -= writes.length;
     return { writes: writes.length === last.writes.length ? writes : withoutReplaced(writes), sequence: last.sequence };
   }
 

@@ -45,8 +45,8 @@ export interface SnapshotPlan {
 export interface MountPlan {
   /** Of each server. Only the first one has the log. Default: 1. */
   readonly driveCount?: number;
-  /** With it, all drives have the log, and may stand by with so much memory. */
-  readonly standbyBytes?: number;
+  /** With it, all drives have the log. */
+  readonly isLogMirrored?: boolean;
   /** With it, two more mounts tell stories (story.ts), and an operator makes snapshots. */
   readonly snapshots?: SnapshotPlan;
   /** With it, somebody reads the feed from before the first mount. */

@@ -168,12 +168,11 @@ export class ServerNode {
     const { drives, measure } = await this.#dataDrives(io, first);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
-    const copies = plan.standbyBytes === undefined ? { drives: first.drives } : { drives, standbyBytesMax: plan.standbyBytes };
+    const copies = { drives: plan.isLogMirrored === true ? drives : first.drives };
     const groupLog = await FileGroupLog.open(
       { io, crc32c, clock, random, logger },
       { ...copies, clusterId, nodeId: id, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
     );
-    if (plan.standbyBytes !== undefined) await groupLog.permitOneCopy(true);
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: (to: Address) => wires.connect(process, this.#numberAt(formatAddress(to)), "Raft") };
     const store = this.store.open(process);

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
-import { silentLogger, smallBudget } from "@cfs/core";
+import { silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { KvWrite } from "@cfs/namespace";
 import { MirroredKv, seededRandom } from "@cfs/storage";
@@ -42,7 +42,7 @@ export class WrittenBytes {
     const plan = {
       ...drawMountPlan(sim.random),
       ...{ serverCount: 6, driveCount: 3, placement: { shardCount: 6, isScattered: false }, defragments: false, hasUsualSizes: true },
-      ...{ logFileBytes: 32 << 20, logChunkBytes: 1 << 20, compactBytes: 8 << 20, runsMax: 256, standbyBytes: smallBudget.standbyBytes },
+      ...{ logFileBytes: 32 << 20, logChunkBytes: 1 << 20, compactBytes: 8 << 20, runsMax: 256, isLogMirrored: true },
     };
     this.#cluster = new SimCluster({ sim, plan, rules: standardMountRules, filterIo: (io) => this.#counting(io) });
     this.#cluster.wires.delayUs = () => 50;
@@ -117,7 +117,6 @@ async function storedBytes(calls: readonly StoreCall[]): Promise<number> {
     { onMemberFailed: () => undefined, onResync: () => undefined },
     { storeId: "counted" },
   );
-  store.isPatient = true;
   const before = bytesOfProcess();
   for (const { atMs, batch } of calls) {
     clock.advance(Math.max(0, atMs - clock.monotonicMs()));

@@ -1,6 +1,6 @@
 /**
- * A busy log writes one copy and reuses its files, while loads end, drives fail, and power cuts
- * tear writes. A start then has each acknowledged vote and entry, or names the drive that it lacks.
+ * A busy log reuses its files, while drives fail and power cuts tear writes. A start then has each
+ * acknowledged vote, entry and payload, also if the cut has cost a drive.
  */
 import { assert, CfsError } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
@@ -10,10 +10,10 @@ import { appended, bytesOf, created, drives, openLog, settle, snapshotOf } from 
 import type { FileGroupLog } from "./group-log.ts";
 
 const seedCount = Number(process.env["CFS_CRASH_RUNS"] ?? (process.env["CFS_LONG"] === "1" ? 3_000 : 20));
-const options = { fileBytes: 128 << 10, standbyBytesMax: 256 << 10, busyFramesMin: 3, stallMs: 1e9 };
+const options = { fileBytes: 128 << 10, stallMs: 1e9 };
 const [groups, payloadBytes, unpackedCount] = [[1, 2], 4096, 12];
 const turn = () => new Promise((resolve) => setImmediate(resolve));
-const seen = { cutsWithStandbys: 0, loneFiles: 0, spares: 0, refusals: 0, startsWithoutDrive: 0 };
+const seen = { spares: 0, startsWithoutDrive: 0 };
 
 function endsAtFailure(reason: unknown): void {
   if (!(reason instanceof CfsError)) throw reason;
@@ -50,14 +50,12 @@ class Server {
     for (const group of groups) await this.check(log, group);
     this.requestsLeft = 20 + this.below(500);
     this.onCut = () => {
-      if (log.statistics.journal.standbyBytes > 0) seen.cutsWithStandbys++;
-      if (log.files().some(({ isExpendable }) => isExpendable)) seen.loneFiles++;
       if (log.spareBytes(drives[0].driveId) > 0) seen.spares++;
       assert(log.broken === null, "the log works until the cut");
       io.setRules([{ on: "any", fail: "IO" }]);
       this.memory.crash();
     };
-    await Promise.all([...groups.map((group) => this.write(log, group)), this.upset(log, clock)].map((one) => one.catch(endsAtFailure)));
+    await Promise.all([...groups.map((group) => this.write(log, group)), this.upset(log)].map((one) => one.catch(endsAtFailure)));
     assert(!this.isUp, "only the cut ends the work");
     await settle();
     this.requestsLeft = Infinity;
@@ -65,16 +63,10 @@ class Server {
 
   async start(io: FaultyIo, clock: ManualClock, losesDrive: boolean): Promise<FileGroupLog> {
     const here = losesDrive ? drives.toSpliced(this.below(3), 1) : this.drives;
-    try {
-      const log = await openLog(io, { ...options, drives: here }, clock);
-      this.drives = here;
-      if (losesDrive) seen.startsWithoutDrive++;
-      return log;
-    } catch (reason) {
-      if (!losesDrive || !String(reason).includes("the only copy of its last writes is missing")) throw reason;
-      seen.refusals++;
-      return this.start(io, clock, false);
-    }
+    const log = await openLog(io, { ...options, drives: here }, clock);
+    this.drives = here;
+    if (losesDrive) seen.startsWithoutDrive++;
+    return log;
   }
 
   async check(log: FileGroupLog, group: number): Promise<void> {
@@ -82,8 +74,7 @@ class Server {
     assert(entries.hardState.term >= terms.at(-1), "no vote is forgotten");
     assert(entries.lastIndex >= terms.length - 1, "no entry is forgotten");
     while (terms.length <= entries.lastIndex) terms.push(entries.term(terms.length));
-    // Only the payloads of compacted entries may go with a drive.
-    const unpacked = this.drives.length === 3 ? Math.max(1, terms.length - unpackedCount) : Infinity;
+    const unpacked = Math.max(1, terms.length - unpackedCount);
     for (let index = Math.min(unpacked, entries.firstIndex); index < terms.length; index++)
       assert(
         Buffer.compare(await log.readPayload(group, index), bytesOf(group, index, terms[index], payloadBytes)) === 0,
@@ -102,10 +93,8 @@ class Server {
     }
   }
 
-  async upset(log: FileGroupLog, clock: ManualClock): Promise<void> {
+  async upset(log: FileGroupLog): Promise<void> {
     while (this.isUp) {
-      await log.permitOneCopy(this.below(150) > 0);
-      if (this.below(60) === 0) for (let period = 0; period < 2; period++) clock.advance(5_000);
       await log.reclaim((group, index) => index >= this.terms[group].length - unpackedCount);
       if (this.isUp && this.drives.length === 3 && this.below(1_000) === 0) await this.pull(log, drives[this.below(3)].driveId);
       await turn();
@@ -116,14 +105,13 @@ class Server {
   async pull(log: FileGroupLog, driveId: string): Promise<void> {
     log.dropDrive(driveId, new CfsError("IO", "pulled"));
     this.requestsLeft += 1_000_000;
-    while (log.files().some(({ standbyCount, driveIds }) => standbyCount > 0 && driveIds.length === 0)) await turn();
     await settle();
     this.requestsLeft = this.below(100);
     this.drives = drives.filter((drive) => drive.driveId !== driveId);
   }
 }
 
-test("a log with one written copy forgets nothing", { timeout: 600_000 }, async () => {
+test("a log that reuses its files forgets nothing", { timeout: 600_000 }, async () => {
   for (let seed = 1; seed <= seedCount; seed++) {
     const server = new Server(seed);
     for (let life = 0; life < 5; life++) await expect(server.live(life >= 3), `seed ${seed}, life ${life}`).resolves.toBeUndefined();
