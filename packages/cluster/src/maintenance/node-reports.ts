@@ -136,7 +136,7 @@ export class NodeReports {
     );
     const drives = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, classes };
     const disks = this.#diskExchange.question(node, node !== self && this.#parts.replicas.voters.includes(node) ? this.#members : null);
-    const request: ReportRequest = { ...drives, ...disks, ...this.#need, mustMeasure, connectionsMax };
+    const request: ReportRequest = { ...drives, ...disks, ...this.#need, permitsOneCopy: false, mustMeasure, connectionsMax };
     try {
       const reply = await (node === self ? ownReport.answer(request) : calls.call(node, maintenanceService.report, request, timeoutMs));
       this.#replies.set(node, reply);
