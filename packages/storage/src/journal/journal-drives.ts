@@ -13,6 +13,7 @@ import { CfsError } from "@cfs/core";
 import type { Io, IoFile } from "../device/io.ts";
 import { openDurable, openPlain } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
+import { withPages } from "./journal-file.ts";
 import { blockBytes } from "./journal-format.ts";
 
 /** One drive as the journal sees it. */
@@ -159,16 +160,27 @@ export class JournalDrives {
   /**
    * Opens a file whose every block exists, writes `header` into its first block and gives it the name of `fileId`; when this returns, all of
    * that is durable on the drive. A spare keeps its size and its content.
+   * `fill` gives it its frames before it has the name, so that no start takes a part for a copy.
    */
-  async create(state: DriveState, fileId: number, header: Uint8Array, shape: FileShape): Promise<{ file: IoFile; path: string }> {
+  async create(
+    state: DriveState,
+    fileId: number,
+    header: Uint8Array,
+    shape: FileShape,
+    fill: ((file: IoFile) => Promise<void>) | null = null,
+  ): Promise<{ file: IoFile; path: string }> {
     if (this.#scans.has(state)) await this.#scans.get(state);
     while (shape.mustBeBlank && !this.givesBlank(state)) await this.#io.unlink(state.spares.pop() as string);
-    const spare = state.spares.pop() ?? (await this.#make(state, shape));
+    let spare = state.spares.pop() ?? (await this.#make(state, shape));
+    // With frames in it, it must not pass for a file of zeros after a crash.
+    if (fill !== null) await this.#io.rename(spare, (spare = `${state.directory}/${this.#randomName("filling", ".tmp")}`));
     const file = await this.#io.open(spare, openDurable);
-    const block = await this.#io.pool.takeOrWait(blockBytes);
     try {
-      block.set(header);
-      await this.#io.write(file, [block], 0);
+      await withPages(this.#io, blockBytes, (block) => {
+        block.set(header);
+        return this.#io.write(file, [block], 0);
+      });
+      await fill?.(file);
       const path = `${state.directory}/${logName(fileId)}`;
       await this.#io.rename(spare, path);
       return { file, path };
@@ -176,8 +188,6 @@ export class JournalDrives {
       // Each attempt on a full drive would leave another spare that nobody knows.
       const remove = async (): Promise<void> => (lacksSpace(reason) ? this.#io.unlink(spare) : undefined);
       return await failAfter(reason, () => this.#io.close(file), remove);
-    } finally {
-      this.#io.pool.give(block);
     }
   }
 

@@ -9,6 +9,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 
+import type { IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
 import { copyFrames } from "./copy-frames.ts";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
@@ -106,6 +107,10 @@ export class JournalFiles {
   /** What is appended behind the current file need not wait for the next one. */
   get isNextReady(): boolean {
     return this.#next !== null && !this.#tasks.has(this.#next) && this.hasEnoughCopies(this.#next);
+  }
+
+  get nextBytes(): number {
+    return this.#next !== null && this.isNextReady ? this.#next.header.sizeBytes - blockBytes : 0;
   }
 
   get totalBytes(): number {
@@ -319,17 +324,20 @@ export class JournalFiles {
 
   async #addCopy(file: LogFile, state: DriveState, header: Uint8Array): Promise<boolean> {
     let copy: FileCopy | null = null;
+    const hasFrames = file.sentBytes > blockBytes;
+    const fill = (target: IoFile): Promise<void> => this.#listener.whenWritten(file).then(() => copyFrames(this.#parts, file, target));
     try {
       const { sizeBytes } = file.header;
       const hasZeros = sizeBytes === this.#settings.fileBytes && (this.#needsZeros || !this.recordSizes.areLarge);
-      const made = await this.drives.create(state, file.fileId, header, { sizeBytes, hasZeros, mustBeBlank: this.#needsZeros });
-      copy = { state, file: made.file, path: made.path };
-      if (file.sentBytes > blockBytes) await this.#listener.whenWritten(file).then(copyFrames.bind(null, this.#parts, file, copy));
+      const shape = { sizeBytes, hasZeros, mustBeBlank: this.#needsZeros };
+      copy = { state, ...(await this.drives.create(state, file.fileId, header, shape, hasFrames ? fill : null)) };
+      // The new copy has taken the name of a stray, which must not be deleted by that name.
+      for (const stray of this.strays) if (stray.path === copy.path && this.strays.delete(stray)) this.#abandon(stray);
       if (!state.isHealthy) throw new CfsError("IO", `${state.drive.path} is no longer in use`);
       file.copies.push(copy);
       return true;
     } catch (reason) {
-      const isSourceLost = copy !== null && file.copies.length === 0 && file.sentBytes > blockBytes;
+      const isSourceLost = hasFrames && file.copies.length === 0;
       if (!isSourceLost) this.#writeFailed(state, CfsError.from(reason));
       if (copy !== null) this.#abandon(copy);
       return false;

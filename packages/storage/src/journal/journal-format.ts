@@ -311,6 +311,15 @@ export function isFirstBlockUnused(block: Buffer, identity: RecordIdentity, crc3
   return block.compare(identity.nonce, 0, 8, field.nonce, field.nonce + 8) !== 0;
 }
 
+/**
+ * The index that the first block behind a header names, if it begins like a record of this file.
+ * Nothing is verified, so it serves only as a sign that the file was used.
+ */
+export function firstIndexIn(block: Buffer, fileId: number): number | null {
+  const isRecord = block.readUInt32LE(0) === recordMagic && block.readUInt32LE(field.offsetBytes) === blockBytes;
+  return isRecord && block.readUInt32LE(field.fileId) === fileId ? readSafe(block, field.index) : null;
+}
+
 /** Judges payload bytes that are at hand, `payloadBytes` of them. */
 export function payloadIsWhole(info: RecordInfo, payload: Uint8Array, crc32c: Crc32c): boolean {
   if (payload.length !== info.payloadBytes) return false;

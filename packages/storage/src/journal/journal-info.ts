@@ -26,6 +26,8 @@ export interface JournalSpace {
   readonly leftBytes: number;
   /** The one after it can take records at once. */
   readonly isNextReady: boolean;
+  /** Bytes that fit that one; 0 while it is not ready. */
+  readonly nextBytes: number;
   /** A file or a write waits for space on a drive. */
   readonly lacksSpace: boolean;
 }

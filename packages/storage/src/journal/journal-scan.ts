@@ -17,6 +17,9 @@ import {
   roundUp,
 } from "./journal-format.ts";
 
+/** What is read at once; the longest record and a block fit. */
+export const windowBytesMax: number = 4 * 1024 * 1024;
+
 export interface CopyScan {
   /** Places and indexes of whole records, both ascending. */
   readonly offsets: number[];

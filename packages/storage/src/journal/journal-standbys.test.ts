@@ -57,7 +57,7 @@ test("read errors of the written copy do not pass for the end of the log", async
 
 test.each(["standbys", "no other copy"])("a file with only payloads and %s gets all copies again", async (kind) => {
   const { bed, places, others, restart } = await crashedJournal();
-  const { index, fileId, recordOffsetBytes } = places[10];
+  const { index, fileId, recordOffsetBytes } = places[10] ?? expect.unreachable();
   if (kind !== "standbys") for (const { path } of others) await bed.io.unlink(`${path}/journal/${logName(fileId)}`);
   expect(await (await restart(bed.drives, 38)).protect()).toBeGreaterThan(0);
   expect(await (await restart(others.slice(1), 38)).readPayload(fileId, recordOffsetBytes)).toEqual(payloadOf(index, 4096));
@@ -69,7 +69,7 @@ test("the damaged header of a file with one copy stops only a start that needs t
   for (const { path } of others) await bed.io.unlink(`${path}/journal/${name}`);
   for (const { path } of others) await bed.io.syncDirectory(`${path}/journal`);
   await surgery(bed, `${written.path}/journal/${name}`, (bytes) => bytes.fill(1, 20, 30));
-  await expect(restart(bed.drives)).rejects.toThrow("is damaged in every copy");
+  await expect(restart(bed.drives)).rejects.toMatchObject({ code: "CORRUPT" });
   expect((await restart(bed.drives, 38)).lastIndex).toBe(40);
   expect(await bed.io.list(`${written.path}/journal`)).toContain(name);
 });

@@ -47,7 +47,8 @@ export async function findDamage(
 async function judge(parts: FileParts, file: LogFile, copy: FileCopy, { endBytes, frameOffsetBytes }: LogEnd): Promise<Verdict> {
   for (let at = frameOffsetBytes; at < file.header.sizeBytes;) {
     const frame = await frameAt(parts, file, copy, at);
-    if (typeof frame === "string") return frame;
+    // A record counts without the fields of its frame, and a repair copies them as they are.
+    if (typeof frame === "string") return at < endBytes ? "unknown" : frame;
     const { isTorn, filledEndBytes } = await withPages(parts.io, frame.frameBytes, async (pages) => {
       await readFully(parts.io, copy.file, pages, at);
       let end = pages.length;

@@ -17,6 +17,7 @@ import { logName } from "./journal-drives.ts";
 import type { FileCounts, FileParts, LogFile, RecordBytes, WantedRecord } from "./journal-file.ts";
 import { readCopy, readRun, repairCopy, withPages } from "./journal-file.ts";
 import { payloadIn } from "./journal-format.ts";
+import { readHeader } from "./journal-headers.ts";
 import type { JournalFileInfo, JournalFolder, JournalSpace, JournalStatistics, RecordPlace } from "./journal-info.ts";
 import type { JournalBorrower } from "./journal-loan.ts";
 import type { JournalListener, JournalOptions, JournalParts, JournalSettings } from "./journal-options.ts";
@@ -24,8 +25,9 @@ import { settingsOf } from "./journal-options.ts";
 import { isPreferred } from "./journal-plan.ts";
 import type { JournalPlan } from "./journal-plan.ts";
 import type { FileChain } from "./journal-recovery.ts";
-import type { ReplayRecord } from "./journal-start.ts";
-import { readHeader, replayChains, startJournal } from "./journal-start.ts";
+import type { ReplayRecord } from "./journal-replay.ts";
+import { replayChains } from "./journal-replay.ts";
+import { startJournal } from "./journal-start.ts";
 import { JournalTail } from "./journal-tail.ts";
 import { JournalWriter } from "./journal-writer.ts";
 
@@ -42,6 +44,8 @@ export class Journal {
   #chains: readonly FileChain[] = [];
   #beginAtStart = 1;
   #copiesAtStart = 0;
+  /** The first record that names the present begin. */
+  #beginNamedIndex = 0;
   #isAppending = false;
   #closing: Promise<void> | null = null;
 
@@ -119,6 +123,7 @@ export class Journal {
   setBegin(index: number): void {
     assert(index >= this.#writer.beginIndex && index <= this.lastIndex + 1, "the begin of the log moves on, within the log");
     this.#writer.beginIndex = index;
+    this.#beginNamedIndex = this.lastIndex + 1;
   }
 
   /**
@@ -150,7 +155,7 @@ export class Journal {
 
   get space(): JournalSpace {
     const { files, lacksSpace, leftBytes, current } = this.#writer;
-    return { currentFileId: current.fileId, leftBytes, isNextReady: files.isNextReady, lacksSpace };
+    return { currentFileId: current.fileId, leftBytes, isNextReady: files.isNextReady, nextBytes: files.nextBytes, lacksSpace };
   }
 
   /** Whether whenRoom() would give null. */
@@ -293,6 +298,8 @@ export class Journal {
    */
   async retire(upToIndex: number, isFileLive: (fileId: number) => boolean): Promise<number> {
     const { files, current } = this.#writer;
+    const isBeginDurable = upToIndex < this.beginIndex && this.#beginNamedIndex <= this.durableIndex;
+    assert(this.#settings.appliedIndex !== null || isBeginDurable, "a journal file goes only when no start reads it");
     const old = [...files.files.values()].filter((file) => file !== current && file.lastIndex <= Math.min(upToIndex, this.durableIndex));
     const gone = old.filter((file) => file.readerCount === 0 && !isFileLive(file.fileId));
     for (const file of gone) await files.discard(file);

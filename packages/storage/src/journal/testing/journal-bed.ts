@@ -12,7 +12,7 @@ import { EncryptedDrive } from "../../encryption/encrypted-drive.ts";
 import { EncryptedIo } from "../../encryption/encrypted-io.ts";
 import type { JournalDrive } from "../journal-drives.ts";
 import type { JournalOptions } from "../journal-options.ts";
-import type { ReplayRecord } from "../journal-start.ts";
+import type { ReplayRecord } from "../journal-replay.ts";
 import { Journal } from "../journal.ts";
 
 export const clusterId: string = "c0".repeat(16);
