@@ -210,3 +210,24 @@ test("an append whose signal is aborted does not fail while there is room", asyn
   expect(bed.log.broken).toBeNull();
   await bed.log.close();
 });
+
+test("an append of several files lets the compactions pass that make its space", async () => {
+  const memory = new MemoryIo({ random: seededRandom(1) }, { capacityBytes: 7 * fileBytes });
+  const bed = await started(memory);
+  const { log } = bed;
+  const update = appended(1, 1, 1, 200, { payloadBytes: 3_000 });
+  const large = stateOf(log.append([{ ...update, hardState: { term: 1, vote: 1, commit: 200 } }]));
+  const behind = stateOf(log.append([created(2)]));
+  await again(bed);
+  expect([large.text, behind.text]).toEqual(["waits", "waits"]);
+  for (let round = 0; round < 20 && behind.text === "waits"; round++) {
+    const { lastIndex, hardState } = log.groups.get(1) ?? expect.unreachable();
+    expect(hardState.commit).toBeLessThanOrEqual(lastIndex);
+    stateOf(log.compact(1, compactedTo(lastIndex)).then(() => log.reclaim(() => false)));
+    await again(bed);
+  }
+  expect([large.text, behind.text, log.groups.get(1).lastIndex, log.groups.get(1).hardState.commit]).toEqual(["done", "done", 200, 200]);
+  const before = viewOf(log);
+  await log.close();
+  expect(viewOf(await openLog(memory, { fileBytes })).get(1).entries).toEqual(before.get(1).entries);
+});

@@ -22,6 +22,7 @@ import { noUpdate } from "../group-log.ts";
 import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadUse } from "../group-log.ts";
 import { recordOverheadBytes } from "../group-record-format.ts";
 import { adoptRecords } from "./adopt-records.ts";
+import { partsOf } from "./append-parts.ts";
 import { reserveBytes } from "./group-log-options.ts";
 import type { FileLogStatistics, GroupLogListener, GroupLogOptions, GroupLogParts } from "./group-log-options.ts";
 import { GroupsUnderWay } from "./groups-under-way.ts";
@@ -173,7 +174,7 @@ export class FileGroupLog implements GroupLog {
       if (!this.#sink.isDrained) this.#sink.drain();
       if (this.#sink.isDrained && last !== undefined && last.lastIndex === notYet) last.lastIndex = this.#journal.lastIndex;
       let count = 0;
-      while (count < this.#waiting.length && this.#mayWrite(this.#waiting[count] as Append)) this.#write(this.#waiting[count++] as Append);
+      while (count < this.#waiting.length && this.#mayWrite(this.#waiting[count] as Append)) this.#write(this.#cutToFit(count++));
       this.#waiting.splice(0, count);
       this.#journal.flush();
     } catch (reason) {
@@ -189,6 +190,14 @@ export class FileGroupLog implements GroupLog {
     // Entries that are about to move are found only while nothing of their group is on its way.
     for (const update of updates) if (this.#relocate === null ? !this.#busy.mayFollow(update) : this.#busy.has(update.group)) return false;
     return this.#journal.space.isNextReady || this.#fits(appendBytesMax(updates), reserveBytes(this.#fileBytes));
+  }
+
+  /** An append must end in a file that is there, before its reserve. The rest of it waits on. */
+  #cutToFit(position: number): Append {
+    const [append, { leftBytes, nextBytes }] = [this.#waiting[position] as Append, this.#journal.space];
+    const parts = partsOf(append, Math.max(leftBytes, nextBytes - reserveBytes(this.#fileBytes)));
+    if (parts.length > 1) this.#waiting.splice(position, 1, ...parts);
+    return parts[0] as Append;
   }
 
   #fits(sizeBytes: number, reservedBytes: number): boolean {

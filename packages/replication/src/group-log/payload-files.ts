@@ -70,6 +70,16 @@ export class PayloadFiles {
     return this.#needed(fileId, isInUse).next().done !== true;
   }
 
+  /** Whether a log has the entry of a payload in the file. It trusts no earlier answer. */
+  hasEntryIn(fileId: number): boolean {
+    const rows = this.#files.get(fileId)?.rows ?? [];
+    for (let at = 0; at < rows.length; at += 2) {
+      const [entries, index] = [this.#groups.get(rows[at] as number), rows[at + 1] as number];
+      if (entries !== undefined && index >= entries.firstIndex && entries.payloads.get(index)?.fileId === fileId) return true;
+    }
+    return false;
+  }
+
   /** `placedUpTo` gives no more rows than this. It looks at none of them. */
   countUpTo(fileId: number): number {
     let count = 0;

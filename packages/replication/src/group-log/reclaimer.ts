@@ -10,7 +10,7 @@
  * Invariant: a file goes only after a record that says that the log begins behind it is durable. No
  * more is moved than was appended, unless the log is full.
  */
-import { CfsError } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { noUpdate } from "../group-log.ts";
 import type { GroupUpdate, Payload, PayloadUse } from "../group-log.ts";
@@ -79,12 +79,26 @@ export class Reclaimer {
     const { journal, payloads } = this.#parts;
     const gone: number[] = [];
     await journal.retire(journal.beginIndex - 1, (fileId) => {
-      const isNeeded = payloads.isFileNeeded(fileId, isInUse);
-      if (!isNeeded) gone.push(fileId);
-      return isNeeded;
+      if (payloads.isFileNeeded(fileId, isInUse)) return true;
+      this.#assertUnneeded(fileId);
+      gone.push(fileId);
+      return false;
     });
     for (const fileId of gone) if (!journal.hasFile(fileId)) payloads.delete(fileId);
     this.reclaimedFiles += gone.length;
+  }
+
+  /** Asks the groups themselves, before the file is gone for good. */
+  #assertUnneeded(fileId: number): void {
+    const { journal, groups, payloads, flight } = this.#parts;
+    // A file without records can go before older ones.
+    if (journal.files().some((file) => file.fileId === fileId && file.firstIndex === 0)) return;
+    assert(!payloads.hasEntryIn(fileId), "a journal file goes only when no entry needs a payload in it");
+    assert(!flight.some((written) => written.fileId === fileId), "a journal file goes only when the groups know its records");
+    for (const entries of groups.values()) {
+      const [entry] = entries.entriesUpTo(fileId);
+      assert(entry === undefined && !entries.hasHeadUpTo(fileId), "a journal file goes only when no log needs it");
+    }
   }
 
   /** Files that a start reads, oldest first. */

@@ -180,8 +180,16 @@ export function appendBytesMax(updates: readonly GroupUpdate[]): number {
   let sizeBytes = 4096;
   for (const { entries, payloads, snapshot } of updates) {
     sizeBytes += 4 * recordOverheadBytes + (snapshot === null ? 0 : 8 * snapshot.meta.configuration.voters.length + 1024);
-    for (const { data } of entries) sizeBytes += recordOverheadBytes + data.length;
-    for (const { bytes } of payloads) sizeBytes += recordHeaderBytes + recordOverheadBytes + bytes.length;
+    for (const entry of entries) sizeBytes += entryBytesMax(entry);
+    for (const payload of payloads) sizeBytes += payloadBytesMax(payload);
   }
   return sizeBytes;
+}
+
+export function entryBytesMax({ data }: GroupUpdate["entries"][number]): number {
+  return recordOverheadBytes + data.length;
+}
+
+export function payloadBytesMax({ bytes }: Payload): number {
+  return recordHeaderBytes + recordOverheadBytes + bytes.length;
 }
