@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger } from "@cfs/core";
@@ -50,4 +50,12 @@ test("a drive that cannot take it does not stop the others", async () => {
   const one = folder();
   await writeRegistry([join(one, "none"), one], registry, silentLogger);
   expect(await readRegistry([one], "n1")).toEqual(registry);
+});
+
+test("no flipped bit changes what a registry says", async () => {
+  const path = folder();
+  await writeRegistry([path], registry, silentLogger);
+  const bytes = readFileSync(join(path, registryName));
+  for (let bit = 0; bit < 8 * bytes.length; bit++)
+    expect(parseRegistry(Buffer.from(bytes.with(bit >> 3, bytes[bit >> 3] ^ (1 << (bit & 7)))).toString()) ?? registry).toEqual(registry);
 });

@@ -3,14 +3,16 @@
  * that is in service.
  *
  *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
- *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts } }
+ *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts },
+ *   "checksum": CRC-32 of the JSON without this field and without spaces; since 0.5.0 }
  *
  * Why: drives come and go while the server runs, and the command line of the next start knows
  * nothing of it. The table in the state says what counts; the registry says where a drive was last
  * seen, before the state can be opened. It is a hint: every drive still proves its identity. The
- * registry with the highest sequence wins; one that cannot be read counts as none.
+ * registry with the highest sequence wins; one that is damaged counts as none.
  */
 import { readFile } from "node:fs/promises";
+import { crc32 } from "node:zlib";
 import type { Logger } from "@cfs/core";
 import { CfsError, syncPath } from "@cfs/core";
 import { isCopyPlan } from "../state/copy-plan.ts";
@@ -35,6 +37,10 @@ export interface DriveRegistry {
   readonly plan?: CopyPlan;
 }
 
+function checksumOf(fields: object): number {
+  return crc32(JSON.stringify(fields));
+}
+
 /** Null when the text is no registry of this format. */
 export function parseRegistry(text: string): DriveRegistry | null {
   let value: unknown;
@@ -44,7 +50,9 @@ export function parseRegistry(text: string): DriveRegistry | null {
     // A hint that cannot be read is no hint.
     return null;
   }
-  const { format, sequence, nodeId, drives, plan } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const { checksum, ...fields } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if (checksum !== undefined && checksum !== checksumOf(fields)) return null;
+  const { format, sequence, nodeId, drives, plan } = fields;
   if (format !== registryFormat || typeof sequence !== "number" || typeof nodeId !== "string" || !Array.isArray(drives)) return null;
   if (plan !== undefined && !isCopyPlan(plan)) return null;
   const entries = drives.flatMap((entry: unknown): RegisteredDrive[] => {
@@ -71,7 +79,8 @@ export async function readRegistry(paths: readonly string[], nodeId: string): Pr
  * left: its own failure is noticed elsewhere. Returns whether all have it durably.
  */
 export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<boolean> {
-  const text = `${JSON.stringify({ format: registryFormat, ...registry }, null, 2)}\n`;
+  const fields = { format: registryFormat, ...registry };
+  const text = `${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, null, 2)}\n`;
   const write = async (path: string): Promise<boolean> => {
     try {
       await writePrivate(`${path}/${registryName}`, text);

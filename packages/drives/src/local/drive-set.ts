@@ -151,6 +151,7 @@ export class DriveSet {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
     } else await set.#writeRegistry();
     set.#inBackground("copying the journal to other drives", () => parts.log.protect());
+    set.#inBackground("replacing copies of the state that did not open", () => set.#stateCopies.refill());
     set.#watch.start();
     set.#return.start();
     return set;

@@ -38,6 +38,11 @@ function readNote(copy: Pick<Engine, "get">, batchNumber: number): { writer: str
   }
 }
 
+/** Who has written this batch of the copy. Null: no note says it. */
+export function writerOf(copy: Pick<Engine, "get">, batchNumber: number): string | null {
+  return readNote(copy, batchNumber)?.writer ?? null;
+}
+
 export class BatchNotes {
   readonly #store: Pick<Engine, "get">;
   readonly #mayNote: (store: Pick<Engine, "get">) => boolean;
@@ -67,7 +72,7 @@ export class BatchNotes {
 }
 
 /** Brings `target` to the batch of `source` with one write. False: it lacks more than that one. */
-export async function repeatLastBatch(source: Engine, marker: Marker, target: Engine): Promise<boolean> {
+export async function repeatLastBatch(source: Pick<Engine, "get" | "page">, marker: Marker, target: Engine): Promise<boolean> {
   const [own, note] = [target.marker(), readNote(source, marker.batchNumber)];
   if (own?.isComplete !== true || own.batchNumber !== marker.batchNumber - 1) return false;
   if (note === null || readNote(target, own.batchNumber)?.writer !== note.before) return false;

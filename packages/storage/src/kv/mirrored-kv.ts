@@ -91,9 +91,8 @@ export class MirroredKv implements SnapshotKv {
     const engines = new AbandonableEngines(parts.engines ?? RocksEngine);
     const found = await openAll(engines, directories, listener, full);
     try {
-      const best = freshest(full, found);
+      const { marker: best, copies: current } = await makeCurrent(found, freshest(full, found));
       const kv = new MirroredKv(parts, engines, listener, full, best);
-      const current = await makeCurrent(found, best);
       for (const { engine } of current) if (engine !== null) kv.#members.push({ engine, isComplete: true });
       for (const { directory, engine } of found.filter((one) => !current.includes(one)))
         kv.#track(directory, kv.#refillIfSpare(directory, engine)).catch((reason: unknown) => kv.#break(CfsError.from(reason)));

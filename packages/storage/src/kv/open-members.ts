@@ -7,7 +7,7 @@
 import { CfsError } from "@cfs/core";
 
 import type { Engine, EngineMaker, KvSettings, MirroredKvListener } from "./kv-options.ts";
-import { repeatLastBatch } from "./last-batch.ts";
+import { repeatLastBatch, writerOf } from "./last-batch.ts";
 import type { Marker } from "./rocks-engine.ts";
 import { removeStandby } from "./standby.ts";
 
@@ -75,14 +75,56 @@ export function freshest(options: KvSettings, found: readonly Found[]): Marker {
   return { storeId: options.storeId, batchNumber: 0, isComplete: true };
 }
 
-/** The copies that have the batch of `best`, with those that lacked only this one. */
-export async function makeCurrent(found: readonly Found[], best: Marker): Promise<Found[]> {
-  const fresh = found.filter(({ marker }) =>
-    marker === null ? best.batchNumber === 0 : marker.isComplete && marker.batchNumber === best.batchNumber,
+/** The copies with which the store begins, and the batch that they all have. */
+export interface Current {
+  readonly marker: Marker;
+  readonly copies: readonly Found[];
+}
+
+/**
+ * The copies that have the batch of `best`, with those that lacked only this one.
+ *
+ * A crash can leave a batch in just the copies that are damaged afterwards. No flush has reported
+ * it then, and the journal still has it. So the store goes back to the copies that lack it.
+ */
+export async function makeCurrent(found: readonly Found[], best: Marker): Promise<Current> {
+  const fresh = copiesAt(found, best.batchNumber);
+  const behind = best.batchNumber > 1 ? copiesAt(found, best.batchNumber - 1) : [];
+  const [copies, damaged] = [[...fresh], new Set<Found>()];
+  for (const source of fresh) {
+    const reader = watchedReader(source.engine as Engine, () => damaged.add(source));
+    const repeat = async (one: Found): Promise<void> => {
+      // A copy that fails here is filled, which reports what is wrong.
+      if (!copies.includes(one) && (await repeatLastBatch(reader, best, one.engine as Engine).catch(() => false))) copies.push(one);
+    };
+    await Promise.all(behind.map(repeat));
+  }
+  if (behind.length > 0 && damaged.size === copies.length) return { marker: behind[0]?.marker as Marker, copies: behind };
+  return { marker: best, copies: found.filter((one) => copies.includes(one)) };
+}
+
+/** Copies that have run apart can have equal numbers. Those of one writer count then. */
+function copiesAt(found: readonly Found[], batchNumber: number): Found[] {
+  const copies = found.filter(({ engine, marker }) =>
+    marker === null ? engine !== null && batchNumber === 0 : marker.isComplete && marker.batchNumber === batchNumber,
   );
-  const source = fresh[0]?.engine ?? null;
-  const repeat = async ({ engine }: Found): Promise<boolean> => source !== null && engine !== null && repeatLastBatch(source, best, engine);
-  // A copy that fails here is filled, which reports what is wrong.
-  const isCurrent = await Promise.all(found.map(async (one) => fresh.includes(one) || repeat(one).catch(() => false)));
-  return found.filter((_, at) => isCurrent[at]);
+  const writers = copies.map(({ engine }) => writerOf(engine as Engine, batchNumber));
+  const countOf = (writer: string): number => writers.filter((one) => one === writer).length;
+  const [chosen = null] = writers.filter((writer) => writer !== null).toSorted((one, other) => countOf(other) - countOf(one));
+  return copies.filter((_, at) => writers[at] === chosen);
+}
+
+function watchedReader(engine: Engine, onFailed: () => void): Pick<Engine, "get" | "page"> {
+  const fail = (reason: unknown): never => {
+    onFailed();
+    throw reason;
+  };
+  const get: Engine["get"] = (key) => {
+    try {
+      return engine.get(key);
+    } catch (reason) {
+      return fail(reason);
+    }
+  };
+  return { get, page: (request) => engine.page(request).catch(fail) };
 }
