@@ -43,8 +43,14 @@ test.skipIf(why !== null)("find, du, cp and rm on a mount of 0.2.0 see no loop a
   });
 });
 
-test.skipIf(why !== null)("a mount of 0.3.0 reads and changes a stream, and sees no damage in it", { timeout: buildMs }, async () => {
-  const release = await builtRelease("83892ea5");
+const releases = [
+  { version: "0.3.0", commit: "83892ea5" },
+  { version: "0.4.0", commit: "b2de595e" },
+];
+const options = { timeout: buildMs, skip: why !== null };
+
+test.for(releases)("a mount of $version reads and changes a stream, and sees no damage in it", options, async ({ commit }) => {
+  const release = await builtRelease(commit);
   await withNodes({ serverFlags: ["--shards", "4", "--no-index"] }, async (cluster) => {
     const [mnt, log, content] = [join(cluster.base, "old"), join(cluster.base, "old.log"), randomBytes(120 << 20)];
     const old = (...words: string[]) => run(release, words, { env: cluster.environment, timeoutMs: 60_000 });

@@ -7,11 +7,20 @@ import { describe, expect, test } from "vitest";
 import { Site } from "../nfs/site.ts";
 import { whySkipped } from "../settings.ts";
 
-/** `npm test` opens the drives of each release, and the main other kinds of the last one. */
-const isFirst = (name: string): boolean => /^(83892ea5\/(bucket|cluster|nfs|pool|volumes)|\w+\/server)-killed\./.test(name);
+/**
+ * By command: `npm test` opens the main kinds of the last release, and `test:data` older drives.
+ */
+const patterns = { first: /^b2de595e\/(bucket|cluster|nfs|pool|server|volumes)-killed\./, data: /\/(server|busy)-killed\./ };
 const part = process.env["CFS_SYSTEM_TESTS"];
+
+function isChosen(name: string): boolean {
+  if (part === undefined) return true;
+  if (patterns.first.test(name)) return part === "first";
+  return part === "rest" || (part === "data" && patterns.data.test(name));
+}
+
 const archives = globSync("*/*.tar.gz", { cwd: import.meta.dirname })
-  .filter((name) => part === undefined || isFirst(name) === (part === "first"))
+  .filter(isChosen)
   .toSorted();
 
 describe.skipIf(whySkipped("data of a release") !== null)("data of a release", () => {

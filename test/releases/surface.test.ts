@@ -32,9 +32,8 @@ test.skipIf(whySkipped("the surface") !== null)("commands, flags, keys, fields, 
   const today = await site.must(process.execPath, ...scriptArguments(join(here, "list-surface.ts"), [join(here, "../..")]));
   const names = new Set(today.split("\n").filter(Boolean));
   const lists = globSync("*/surface.txt", { cwd: here });
-  expect(lists).toEqual(
-    expect.arrayContaining(["6281954/surface.txt", "e887cd6e/surface.txt", "04833741/surface.txt", "83892ea5/surface.txt", unreleased]),
-  );
+  const releases = ["6281954", "e887cd6e", "04833741", "83892ea5", "b2de595e"];
+  expect(lists).toEqual(expect.arrayContaining([...releases.map((commit) => `${commit}/surface.txt`), unreleased]));
   for (const list of lists) {
     const lost = namesIn(list).filter((name) => !names.has(renamed.get(name) ?? name));
     expect.soft(lost, list).toEqual([]);
