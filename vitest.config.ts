@@ -23,12 +23,25 @@ const firstSystemTests = [
   "test/smb/gateway.test.ts",
   "test/releases/exports.test.ts",
 ];
-/** Both commands run it, and it gives each its part of the archives. */
+/** All commands run it, and it gives each its part of the archives. */
 const storedData = "test/releases/stored-data.test.ts";
+/** The long tests that guard data. CI runs them by `test:data`, and `test:system` has them too. */
+const dataTests = [
+  "packages/storage/src/journal/journal-{kill,crash.prop}.test.ts",
+  "packages/storage/src/kv/{mirrored-kv-kill,mirrored-kv-faults.prop,value-files}.test.ts",
+  "packages/replication/src/group-log/group-log-{damage,crash.prop,faults.prop,reuse.prop}.test.ts",
+  "packages/testkit/src/{sim/regressions,shard/batch-crashes}.test.ts",
+  "packages/testkit/src/sim/together/*.test.ts",
+  "test/crash/{answered,crash,damaged-drives}.test.ts",
+  "test/cluster/synced-writes.test.ts",
+];
+const isSystemTest = (pattern: string): boolean => pattern.startsWith("test/");
+const dataUnitTests = dataTests.filter((pattern) => !isSystemTest(pattern));
 /** They run in `test:system`, so that `npm test` ends within 20 minutes on a slow machine. */
 const longUnitTests = [
-  "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space,together}/*.test.ts",
-  "packages/testkit/src/{sim/regressions,shard/catch-up,shard/batch-crashes,conformance/transport-suite}.test.ts",
+  ...dataUnitTests,
+  "packages/testkit/src/sim/{mount,dark,fences,half-dead,lifetimes,scale,services,space}/*.test.ts",
+  "packages/testkit/src/{shard/catch-up,conformance/transport-suite}.test.ts",
   "packages/catalog/src/{catalog,indexer/follower.prop}.test.ts",
   "packages/client/src/direct/thread-links.test.ts",
   "packages/drives/src/service/pushes.test.ts",
@@ -37,17 +50,21 @@ const longUnitTests = [
   "packages/membership/src/testing/planted.test.ts",
   "packages/object-store/src/watchdog.test.ts",
   "packages/pool/src/parity/commit.test.ts",
-  "packages/replication/src/group-log/group-log-damage.test.ts",
   "packages/rpc/src/fabric/fabric.test.ts",
   "packages/server/src/{odd-requests,stores/changers,trust/node-trust}.test.ts",
   "packages/sites/src/replica/{merge-rules,replica,with-discards,with-services}.test.ts",
-  "packages/storage/src/{device/ring-io,encryption/drive-keys,journal/journal-kill}.test.ts",
-  "packages/storage/src/kv/{mirrored-kv-kill,value-files}.test.ts",
+  "packages/storage/src/{device/ring-io,encryption/drive-keys}.test.ts",
   "packages/sync/src/exclusions.prop.test.ts",
   "packages/tier/src/size.test.ts",
   "scripts/{sim,mutate}.test.ts",
 ];
-const part = process.env["CFS_SYSTEM_TESTS"];
+const part = process.env["CFS_SYSTEM_TESTS"] ?? "";
+const unitTestsByPart: Readonly<Record<string, string[]>> = { data: dataUnitTests, rest: longUnitTests };
+const systemTestsByPart: Readonly<Record<string, string[]>> = {
+  first: [storedData, ...firstSystemTests],
+  data: [storedData, ...dataTests.filter(isSystemTest)],
+  bench: ["test/**/*.bench.ts"],
+};
 const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
 const conditions = ["cfs-source"];
 /** The default of one second is too short for a loaded machine. */
@@ -74,7 +91,7 @@ export default defineConfig({
       {
         test: {
           name: "unit",
-          include: part === "rest" ? longUnitTests : ["{packages,native,scripts}/**/*.test.ts"],
+          include: unitTestsByPart[part] ?? ["{packages,native,scripts}/**/*.test.ts"],
           exclude: ["**/node_modules/**", "**/dist/**", ...(part === "first" ? longUnitTests : [])],
           pool: youngWorkers,
           isolate: false,
@@ -96,7 +113,7 @@ export default defineConfig({
         environments: { __vitest__: { resolve: { conditions } } },
         test: {
           name: "system",
-          include: part === "first" ? [storedData, ...firstSystemTests] : [`test/**/*.${part === "bench" ? "bench" : "test"}.ts`],
+          include: systemTestsByPart[part] ?? ["test/**/*.test.ts"],
           exclude: part === "rest" ? firstSystemTests : [],
           globalSetup: ["test/machine.ts", "test/bundled-program.ts"],
           setupFiles,

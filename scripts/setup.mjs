@@ -24,7 +24,13 @@ import { installToolchain } from "./setup/toolchain.mjs";
 import { generateTypes } from "./setup/types.mjs";
 import { SetupProblem, lockCheckout, pinnedEnvironment, pinnedNode, root } from "./setup/step.mjs";
 
-const scriptByTask = { quickstart: "quickstart.ts", package: "package.ts", test: "test.ts", "test:system": "test-system.ts" };
+const scriptByTask = {
+  quickstart: "quickstart.ts",
+  package: "package.ts",
+  test: "test.ts",
+  "test:data": "test-data.ts",
+  "test:system": "test-system.ts",
+};
 const [task = "only", ...rest] = process.argv.slice(2);
 
 /** `stop` and `destroy` of the quickstart must work even where nothing can be built any more. */
@@ -36,7 +42,8 @@ async function setUp() {
   const unlock = lockCheckout();
   try {
     const isTest = task.startsWith("test");
-    await checkSystem(isTest ? task : task === "package" && !rest.includes("--local") && rest.join() !== "wheel" ? "package" : "run");
+    const testLevel = task === "test:system" ? task : "test";
+    await checkSystem(isTest ? testLevel : task === "package" && !rest.includes("--local") && rest.join() !== "wheel" ? "package" : "run");
     await installToolchain();
     await installPackages();
     await generateTypes();
@@ -69,7 +76,7 @@ async function main() {
   if (task !== "only" && !(task in scriptByTask)) {
     throw new SetupProblem(
       `unknown task "${task}"`,
-      "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm run package, npm test, or npm run test:system",
+      "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm run package, npm test, npm run test:data, or npm run test:system",
     );
   }
   if (task === "quickstart" && rest.some((word) => ["--help", "-h", "help"].includes(word))) {

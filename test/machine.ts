@@ -10,8 +10,8 @@ export async function setup(): Promise<void> {
   const reasons = {
     mounts: whyNoMounts(),
     "drives on loop devices": await whyNoDrives("loop"),
-    // `npm test` boots none, and does not set them up.
-    "virtual machines": process.env["CFS_SYSTEM_TESTS"] === "first" ? null : whyNoGuests(),
+    // `npm test` and `test:data` boot none, and do not set them up.
+    "virtual machines": ["first", "data"].includes(process.env["CFS_SYSTEM_TESTS"] ?? "") ? null : whyNoGuests(),
     "networks of several hosts": hasNamespaces ? null : "they need root, network namespaces and nft",
   };
   const lines = Object.entries(reasons).flatMap(([what, why]) => (why === null ? [] : [`  tests with ${what}: ${why}`]));
