@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { ownVersion } from "@cfs/core";
 import { sourceArguments } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { Load } from "../troubles/load.ts";
@@ -67,7 +68,7 @@ test("one server goes back to 0.3.0 after a crash, and then finishes its upgrade
     await restart(site, server, thisProgram, "--hold-upgrade", "--http", "127.0.0.1:9401");
     expect(server.logged("this server holds upgrades")).toHaveLength(1);
     // Helm changes the mounts together with the servers.
-    expect(await changeMount(site, mount, thisProgram)).toContain("runs cfs 0.4.0 now");
+    expect(await changeMount(site, mount, thisProgram)).toContain(`runs cfs ${ownVersion()} now`);
     await site.admin("policy", "set", "/team", "quota.bytes=1G", "trash=1d");
     await site.must("sh", "-ec", changes, team);
     await admin(site, "snapshot create /team --name held");
