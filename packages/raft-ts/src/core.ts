@@ -12,11 +12,12 @@ import { assert, type Random } from "@cfs/core";
 import type { Configuration } from "./configuration.ts";
 import { isSound, isVoter, membersOf } from "./configuration.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
+import type { Contradiction } from "./contradiction.ts";
 import { type HardState, type NodeId, nobody } from "./entry.ts";
 import { isOlder } from "./floor.ts";
 import { Inflights } from "./inflights.ts";
 import { Log } from "./log.ts";
-import type { Message } from "./message.ts";
+import { countsInQuorum, type Message } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { Progress } from "./progress.ts";
@@ -41,6 +42,9 @@ export interface IncomingSnapshot {
   readonly stream: number;
   nextOffset: number;
 }
+
+/** Nonces are drawn from this range, so that those of two incarnations do not meet. */
+const nonceRange = 2 ** 48;
 
 export class Core {
   readonly id: NodeId;
@@ -80,6 +84,15 @@ export class Core {
   readonly votes: Map<NodeId, boolean> = new Map();
   /** These voters refused this replica in its last election. */
   refusedBy: readonly NodeId[] = [];
+
+  /** While this replica is unsure, a random number of its incarnation; else 0. */
+  nonce = 0;
+  /** See `Raft.trustLog`. */
+  trustsLog = false;
+  /** This replica if it is unsure, and those that were when they answered it last. */
+  readonly unsure: Set<NodeId> = new Set();
+  failed: ReadonlySet<NodeId> = new Set();
+  contradiction: Contradiction | null = null;
 
   // What follows is the leader's; void in other roles.
   readonly progress: Map<NodeId, Progress> = new Map();
@@ -123,6 +136,7 @@ export class Core {
   chunks: SnapshotChunk[] = [];
   readAnswers: ReadAnswer[] = [];
   readsRefused: number[] = [];
+  waived: readonly NodeId[] | null = null;
 
   constructor(
     parts: { readonly storage: LogStorage; readonly random: Pick<Random, "next">; readonly rules: RaftRules },
@@ -145,6 +159,17 @@ export class Core {
     // In lease mode this replica may have promised faith to a leader before it was restarted.
     this.sinceLeaderTicks = options.readMode === "lease" ? 0 : options.electionTicks;
     this.resetElectionTimer();
+    if (options.isUnsure === true) this.becomeUnsure();
+  }
+
+  becomeUnsure(): void {
+    this.nonce = 1 + Math.floor(this.random.next() * nonceRange);
+    this.unsure.add(this.id);
+  }
+
+  becomeSure(): void {
+    this.nonce = 0;
+    this.unsure.delete(this.id);
   }
 
   get configuration(): Configuration {
@@ -171,7 +196,7 @@ export class Core {
    */
   get mayCampaign(): boolean {
     const { commit, lastIndex: index, lastTerm: term } = this.log;
-    return this.history.isVoterFrom(commit, this.id) && !isOlder({ index, term }, this.options.floor);
+    return this.contradiction === null && this.history.isVoterFrom(commit, this.id) && !isOlder({ index, term }, this.options.floor);
   }
 
   /**
@@ -195,7 +220,8 @@ export class Core {
 
   send(message: Message): void {
     assert(message.to !== this.id, "nobody writes to himself");
-    (this.rules.isEarly(message) ? this.early : this.late).push(message);
+    const sent = this.nonce !== 0 && countsInQuorum(message) ? { ...message, nonce: this.nonce } : message;
+    (this.rules.isEarly(message) ? this.early : this.late).push(sent);
   }
 
   heardFromLeader(leader: NodeId): void {
@@ -251,6 +277,7 @@ export class Core {
       if (members.includes(node)) continue;
       progress.stream?.close();
       this.progress.delete(node);
+      this.unsure.delete(node);
     }
     for (const node of members) {
       if (node !== this.id && !this.progress.has(node)) this.progress.set(node, this.#newProgress(node));

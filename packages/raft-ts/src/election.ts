@@ -10,11 +10,12 @@
  * 4.2.3 (disruptive servers), 6.2 (step down), 9.6 (pre-vote).
  */
 import { assert } from "@cfs/core";
+import { appendOwn } from "./append-own.ts";
 import type { Core } from "./core.ts";
 import { entryBytes, entryKinds, type NodeId, nobody } from "./entry.ts";
 import { isOlder } from "./floor.ts";
 import type { VoteMessage, VoteReplyMessage } from "./message.ts";
-import { appendOwn, maybeCommit } from "./replication.ts";
+import { maybeCommit } from "./replication.ts";
 
 const noData = new Uint8Array(0);
 /** Looked at in one go. */
@@ -66,11 +67,11 @@ function recordVote(core: Core, node: NodeId, isGranted: boolean): void {
   assert(core.role === "preCandidate" || core.role === "candidate", "only who asked counts votes");
   if (!core.votes.has(node)) core.votes.set(node, isGranted);
   const { configuration, rules, votes } = core;
-  if (rules.hasQuorum(configuration, (voter) => votes.get(voter) === true)) {
+  if (rules.hasQuorum(configuration, (voter) => votes.get(voter) === true, core)) {
     if (core.role === "preCandidate") becomeCandidate(core, false);
     // The others may be faster than the host's word that this replica's own vote is durable.
     else if (votes.has(core.id)) becomeLeader(core);
-  } else if (!rules.hasQuorum(configuration, (voter) => votes.get(voter) !== false)) {
+  } else if (!rules.hasQuorum(configuration, (voter) => votes.get(voter) !== false, core)) {
     core.becomeFollower(core.term, nobody);
   }
 }
@@ -81,6 +82,8 @@ function becomeLeader(core: Core): void {
   core.role = "leader";
   core.leader = core.id;
   core.votes.clear();
+  // Each follower says again whether it is sure.
+  for (const node of core.unsure) if (node !== core.id) core.unsure.delete(node);
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
   core.sinceLeaderTicks = 0;
@@ -118,6 +121,7 @@ export function handleVote(core: Core, message: VoteMessage): void {
     candidateTerm: message.term,
     candidateLastTerm: message.lastTerm,
     candidateLastIndex: message.lastIndex,
+    isCandidateUnsure: message.nonce !== undefined,
     term,
     vote,
     leader,
@@ -127,7 +131,8 @@ export function handleVote(core: Core, message: VoteMessage): void {
   // A pre-vote that is granted answers in the term that it was asked for: the asker is not there
   // yet.
   const replyTerm = message.preVote && isGranted ? message.term : term;
-  core.send({ type: "voteReply", from: id, to: message.from, term: replyTerm, preVote: message.preVote, granted: isGranted });
+  const echo = message.nonce === undefined ? {} : { echo: message.nonce };
+  core.send({ type: "voteReply", from: id, to: message.from, term: replyTerm, preVote: message.preVote, granted: isGranted, ...echo });
   if (isGranted && !message.preVote) {
     assert(core.role !== "leader", "a leader votes for nobody else in its term");
     core.vote = message.from;
@@ -136,6 +141,9 @@ export function handleVote(core: Core, message: VoteMessage): void {
 }
 
 export function handleVoteReply(core: Core, message: VoteReplyMessage): void {
+  if (!core.rules.countsVote(message.echo ?? 0, core.nonce)) return;
+  if (!core.isLeader && message.nonce === undefined) core.unsure.delete(message.from);
+  else if (!core.isLeader) core.unsure.add(message.from);
   const isRefusal = !message.preVote && !message.granted && core.vote === core.id;
   if (isRefusal && !core.refusedBy.includes(message.from)) core.refusedBy = [...core.refusedBy, message.from];
   const expected = core.role === "preCandidate" ? core.term + 1 : core.term;
@@ -159,7 +167,7 @@ export function tickElection(core: Core, stretch: number): void {
  */
 export function checkQuorum(core: Core): void {
   const { configuration, rules, progress, id } = core;
-  const isHeard = rules.hasQuorum(configuration, (node) => node === id || progress.get(node)?.isActive === true);
+  const isHeard = rules.hasQuorum(configuration, (node) => node === id || progress.get(node)?.isActive === true, core);
   if (!isHeard && core.options.checkQuorum) {
     core.becomeFollower(core.term, nobody);
     return;

@@ -22,9 +22,10 @@ test("it does not elect itself while its log ends at a time when it was the only
   expect(cluster.leader()).toBe(0);
 });
 
-test("a replica that has lost entries in another way stops, and names the likely cause", () => {
+test("a replica that has lost entries in another way becomes unsure", () => {
   const { raft } = new Cluster().add(2, emptyConfiguration);
-  expect(() => raft.step({ type: "heartbeat", from: 1, to: 2, term: 1, commit: 3, round: 1, quiesce: false })).toThrow("old copy");
+  raft.step({ type: "heartbeat", from: 1, to: 2, term: 1, commit: 3, round: 1, quiesce: false });
+  expect(raft.status()).toMatchObject({ isUnsure: true, commit: 0 });
 });
 
 test("it ends the term of a leader that counts its dropped entries", () => {

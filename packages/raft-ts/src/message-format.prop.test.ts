@@ -26,7 +26,7 @@ describe("bytes of a message", () => {
       types.add(message.type);
       expect(plain(decodeMessage(encodeMessage(message)))).toEqual(plain(message));
     }
-    expect(types.size).toBe(11);
+    expect(types.size).toBe(13);
   });
 
   test("can follow each other", () => {

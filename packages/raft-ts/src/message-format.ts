@@ -16,6 +16,10 @@
  *   timeoutNow 9      | |
  *   readIndex 10      | context |
  *   readIndexReply 11 | context | index |
+ *   reassure 12       | echo |
+ *   contradiction 13  | witness | leader |
+ *
+ * With 128 added to the type, | nonce | echo | follow the body of a vote or an answer; 0 is absent.
  *
  * Invariants: a malformed input is CORRUPT, never another exception; what is decoded needs memory
  * in proportion to the input. Indexes of entries are not sent, so they are consecutive by
@@ -25,7 +29,7 @@
 import { assert, ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import { readConfiguration, writeConfiguration } from "./configuration-format.ts";
 import { type Entry, type EntryKind, entryKinds } from "./entry.ts";
-import type { AppendMessage, Message, SnapshotMessage } from "./message.ts";
+import { type AppendMessage, countsInQuorum, isAboutForgetting, type Message, type SnapshotMessage } from "./message.ts";
 
 export const messageFormatVersion = 1;
 const what = "raft message";
@@ -44,7 +48,10 @@ const codes = {
   timeoutNow: 9,
   readIndex: 10,
   readIndexReply: 11,
+  reassure: 12,
+  contradiction: 13,
 } as const satisfies Readonly<Record<Message["type"], number>>;
+const withNonces = 128;
 
 const typeByCode: ReadonlyMap<number, Message["type"]> = new Map(
   (Object.entries(codes) as [Message["type"], number][]).map(([type, code]) => [code, type]),
@@ -56,7 +63,14 @@ function flags(first: boolean, second: boolean): number {
 
 /** Appends one message to what the writer holds; for hosts that send many at once. */
 export function writeMessage(writer: ByteWriter, message: Message): void {
-  writer.u8(messageFormatVersion).u8(codes[message.type]).varint(message.from).varint(message.to).varint(message.term);
+  const hasNonces = countsInQuorum(message) && isAboutForgetting(message);
+  const code = codes[message.type] + (hasNonces ? withNonces : 0);
+  writer.u8(messageFormatVersion).u8(code).varint(message.from).varint(message.to).varint(message.term);
+  writeBody(writer, message);
+  if (hasNonces) writer.varint(message.nonce ?? 0).varint(message.type === "voteReply" ? (message.echo ?? 0) : 0);
+}
+
+function writeBody(writer: ByteWriter, message: Message): void {
   switch (message.type) {
     case "timeoutNow":
       return;
@@ -87,6 +101,12 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
       return;
     case "readIndexReply":
       writer.varint(message.context).varint(message.index);
+      return;
+    case "reassure":
+      writer.varint(message.echo);
+      return;
+    case "contradiction":
+      writer.varint(message.witness).varint(message.leader);
       return;
     default:
       return unreachable(message, "message of a known type");
@@ -155,8 +175,20 @@ export function readMessage(reader: ByteReader): Message {
   const version = reader.u8();
   if (version !== messageFormatVersion) throw corrupt(`has version ${version}, ${messageFormatVersion} is known`);
   const code = reader.u8();
-  const type = typeByCode.get(code);
+  const type = typeByCode.get(code % withNonces);
   if (type === undefined) throw corrupt(`has unknown type ${code}`);
+  const message = readBody(reader, type);
+  return code < withNonces ? message : readNonces(reader, message);
+}
+
+function readNonces(reader: ByteReader, message: Message): Message {
+  const [nonce, echo] = [reader.varint(), reader.varint()];
+  const fits = countsInQuorum(message) && (echo === 0 ? nonce > 0 : message.type === "voteReply");
+  if (!fits) throw corrupt(`of type ${message.type} has nonces that do not fit`);
+  return { ...message, ...(nonce > 0 && { nonce }), ...(echo > 0 && { echo }) };
+}
+
+function readBody(reader: ByteReader, type: Message["type"]): Message {
   const envelope = readEnvelope(reader);
   switch (type) {
     case "append":
@@ -198,6 +230,10 @@ function readFixed(reader: ByteReader, type: Exclude<Message["type"], "append" |
       return { type, from, to, term, context: reader.varint() };
     case "readIndexReply":
       return { type, from, to, term, context: reader.varint(), index: reader.varint() };
+    case "reassure":
+      return { type, from, to, term, echo: reader.varint() };
+    case "contradiction":
+      return { type, from, to, term, witness: reader.varint(), leader: reader.varint() };
     default:
       return unreachable(type, "message of a known type");
   }

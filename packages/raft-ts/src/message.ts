@@ -19,7 +19,12 @@ interface Envelope {
   readonly term: number;
 }
 
-export interface VoteMessage extends Envelope {
+interface Signed extends Envelope {
+  /** Only while the sender is unsure (unsure.ts): a random number of its incarnation, from 1. */
+  readonly nonce?: number;
+}
+
+export interface VoteMessage extends Signed {
   readonly type: "vote";
   /** Asks "would you?" only: nobody's term or vote changes (thesis, section 9.6). */
   readonly preVote: boolean;
@@ -32,10 +37,12 @@ export interface VoteMessage extends Envelope {
   readonly lastTerm: number;
 }
 
-export interface VoteReplyMessage extends Envelope {
+export interface VoteReplyMessage extends Signed {
   readonly type: "voteReply";
   readonly preVote: boolean;
   readonly granted: boolean;
+  /** The nonce of the question, if it had one. */
+  readonly echo?: number;
 }
 
 export interface AppendMessage extends Envelope {
@@ -47,7 +54,7 @@ export interface AppendMessage extends Envelope {
   readonly entries: readonly Entry[];
 }
 
-export interface AppendReplyMessage extends Envelope {
+export interface AppendReplyMessage extends Signed {
   readonly type: "appendReply";
   /** Accepted: the last index that is known to match. Rejected: the prevIndex that did not. */
   readonly index: number;
@@ -72,7 +79,7 @@ export interface HeartbeatMessage extends Envelope {
   readonly quiesce: boolean;
 }
 
-export interface HeartbeatReplyMessage extends Envelope {
+export interface HeartbeatReplyMessage extends Signed {
   readonly type: "heartbeatReply";
   readonly round: number;
 }
@@ -121,6 +128,19 @@ export interface ReadIndexReplyMessage extends Envelope {
   readonly index: number;
 }
 
+/** The receiver is sure again, if this is still its nonce. */
+export interface ReassureMessage extends Envelope {
+  readonly type: "reassure";
+  readonly echo: number;
+}
+
+/** The sender has halted (contradiction.ts), and so must the receiver. */
+export interface ContradictionMessage extends Envelope {
+  readonly type: "contradiction";
+  readonly witness: NodeId;
+  readonly leader: NodeId;
+}
+
 export type Message =
   | VoteMessage
   | VoteReplyMessage
@@ -132,4 +152,20 @@ export type Message =
   | SnapshotReplyMessage
   | TimeoutNowMessage
   | ReadIndexMessage
-  | ReadIndexReplyMessage;
+  | ReadIndexReplyMessage
+  | ReassureMessage
+  | ContradictionMessage;
+
+type SignedMessage = VoteMessage | VoteReplyMessage | AppendReplyMessage | HeartbeatReplyMessage;
+
+/** For these it matters whether the sender is sure. */
+export function countsInQuorum(message: Message): message is SignedMessage {
+  const { type } = message;
+  return type === "appendReply" || type === "heartbeatReply" || type === "vote" || type === "voteReply";
+}
+
+/** Releases before 0.5.0 cannot read such a message. */
+export function isAboutForgetting(message: Message): boolean {
+  if (!countsInQuorum(message)) return message.type === "reassure" || message.type === "contradiction";
+  return message.nonce !== undefined || (message.type === "voteReply" && message.echo !== undefined);
+}

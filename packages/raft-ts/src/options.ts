@@ -1,6 +1,6 @@
 /**
  * Settings of one replica, with defaults. All replicas of a group should have the same, but for
- * `id`, `applied` and `rank`.
+ * `id`, `applied`, `floor`, `isUnsure` and `rank`.
  */
 import { assert } from "@cfs/core";
 import type { NodeId } from "./entry.ts";
@@ -16,6 +16,8 @@ export interface RaftOptions {
   readonly applied: number;
   /** Of a replica that has dropped its log (floor.ts). Default: none. */
   readonly floor: LogPosition;
+  /** The storage may have lost its last durable writes (unsure.ts). Default false. */
+  readonly isUnsure?: boolean;
   /**
    * A follower that hears nothing for this many ticks (to twice as many, drawn) begins an election.
    * 2 × heartbeatTicks to 10,000. Default 10.

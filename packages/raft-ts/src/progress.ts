@@ -8,8 +8,8 @@
  *
  * probe: one append at a time, to find where the logs agree. replicate: pipelined, `next` runs
  * ahead of answers. snapshot: see snapshot.ts.
- * Invariant: match < next; match never falls within a term. Source: nextIndex and matchIndex of
- * thesis, figure 3.1; pipelining 10.2.2.
+ * Invariant: match < next; match falls only for an unsure follower (unsure.ts). Source: nextIndex
+ * and matchIndex of thesis, figure 3.1; pipelining 10.2.2.
  */
 import { assert } from "@cfs/core";
 import type { NodeId } from "./entry.ts";
@@ -41,6 +41,10 @@ export class Progress {
   commitSent = 0;
   /** The last round of heartbeats that it answered. */
   round = 0;
+  /** Of the last unsure incarnation that has answered; 0 for none. */
+  nonce = 0;
+  /** The entry that was made for that one; 0 while there is none. */
+  proofIndex = 0;
   stream: SnapshotStream | null = null;
 
   constructor(node: NodeId, next: number, inflights: Inflights) {
@@ -71,6 +75,14 @@ export class Progress {
     this.#reset("probe");
     this.next = this.match + 1;
     this.commitSent = Math.min(this.commitSent, this.match);
+  }
+
+  /** The follower may have lost what it had acknowledged. */
+  forget(next: number): void {
+    this.match = 0;
+    this.becomeProbe();
+    this.next = next;
+    this.mustProbe = true;
   }
 
   becomeReplicate(): void {
@@ -127,7 +139,7 @@ export class Progress {
   }
 
   /** Of this follower for status(). */
-  status(): ProgressStatus {
+  status(isUnsure = false): ProgressStatus {
     const { node, state, match, next, isActive, stream, inflights } = this;
     return {
       node,
@@ -137,6 +149,7 @@ export class Progress {
       inflightMessages: inflights.count,
       inflightBytes: inflights.bytes,
       isActive,
+      isUnsure,
       snapshotIndex: stream?.meta.index ?? null,
       snapshotOffset: stream?.confirmedOffset ?? 0,
     };

@@ -14,7 +14,7 @@ import { assert } from "@cfs/core";
 import { isJoint } from "./configuration.ts";
 import type { Core } from "./core.ts";
 import { type NodeId, nobody } from "./entry.ts";
-import type { HeartbeatMessage, Message } from "./message.ts";
+import { countsInQuorum, type HeartbeatMessage, type Message } from "./message.ts";
 import { broadcastHeartbeat } from "./read.ts";
 
 function isIdle(core: Core, absent: readonly NodeId[]): boolean {
@@ -27,9 +27,9 @@ function isIdle(core: Core, absent: readonly NodeId[]): boolean {
     !isJoint(configuration);
   if (!isQuiet) return false;
   for (const { node, match, stream } of progress.values()) {
-    if (stream !== null || (match < log.lastIndex && !absent.includes(node))) return false;
+    if (stream !== null || ((match < log.lastIndex || core.unsure.has(node)) && !absent.includes(node))) return false;
   }
-  return core.rules.hasQuorum(configuration, (node) => !absent.includes(node));
+  return core.rules.hasQuorum(configuration, (node) => !absent.includes(node), core);
 }
 
 /** Leader: goes quiet if it can. */
@@ -46,7 +46,7 @@ export function quiesce(core: Core, absent: readonly NodeId[]): boolean {
 /** Follower: the leader has gone quiet. False: this is to be taken as an ordinary heartbeat. */
 export function followIntoQuiet(core: Core, message: HeartbeatMessage): boolean {
   const isCurrent = message.term === core.term && message.round > core.roundSeen && core.role === "follower";
-  if (!isCurrent || core.log.lastIndex !== message.commit) return false;
+  if (!isCurrent || core.nonce !== 0 || core.log.lastIndex !== message.commit) return false;
   core.heardFromLeader(message.from);
   core.roundSeen = message.round;
   core.log.commitTo(message.commit);
@@ -87,6 +87,7 @@ export function wakeForMessage(core: Core, message: Message): void {
  */
 function isEcho(core: Core, message: Message): boolean {
   if (!core.isLeader || message.term !== core.term) return false;
+  if (countsInQuorum(message) && message.nonce !== undefined) return false;
   if (message.type === "heartbeatReply") return message.round < core.round;
   return message.type === "appendReply" && !message.rejected;
 }

@@ -4,10 +4,23 @@
  * Invariant: any two quorums of one configuration share a voter; a joint quorum holds a majority of
  * both sets (thesis, sections 3.6.2 and 4.3). A set without voters agrees to everything, so that a
  * simple configuration is a joint one with an empty outgoing set.
+ *
+ * An unsure voter (unsure.ts) may have forgotten what two majorities share. So a quorum is a
+ * majority plus one for each unsure member, and at most all voters that have not failed. That
+ * leaves two kinds: a majority of sure voters, or a majority that lacks only failed voters.
  */
 import { assert } from "@cfs/core";
 import { type Configuration, membersMax } from "./configuration.ts";
 import type { NodeId } from "./entry.ts";
+
+/** What a replica knows about the memory of the voters. */
+export interface Standing {
+  readonly unsure: ReadonlySet<NodeId>;
+  /** Nobody waits for these. */
+  readonly failed: ReadonlySet<NodeId>;
+}
+
+const allSure: Standing = { unsure: new Set(), failed: new Set() };
 
 /** The smallest number of voters that is more than half. */
 export function majorityOf(count: number): number {
@@ -31,10 +44,19 @@ export function majorityIndex(voters: readonly NodeId[], indexOf: (node: NodeId)
   return scratch[majorityOf(count) - 1] as number;
 }
 
+function reliableIndex(voters: readonly NodeId[], indexOf: (node: NodeId) => number, { unsure, failed }: Standing): number {
+  let ofAll = majorityIndex(voters, indexOf);
+  if (unsure.size === 0) return ofAll;
+  for (const node of voters) if (!failed.has(node)) ofAll = Math.min(ofAll, indexOf(node));
+  const ofSure = majorityIndex(voters, (node) => (unsure.has(node) ? 0 : indexOf(node)));
+  return Math.max(ofAll, ofSure);
+}
+
 /** The largest value that every decision of the configuration may rely on. */
-export function quorumIndex(configuration: Configuration, indexOf: (node: NodeId) => number): number {
-  const incoming = majorityIndex(configuration.voters, indexOf);
-  return configuration.votersOutgoing.length === 0 ? incoming : Math.min(incoming, majorityIndex(configuration.votersOutgoing, indexOf));
+export function quorumIndex(configuration: Configuration, indexOf: (node: NodeId) => number, standing: Standing = allSure): number {
+  const { voters, votersOutgoing } = configuration;
+  const incoming = reliableIndex(voters, indexOf, standing);
+  return votersOutgoing.length === 0 ? incoming : Math.min(incoming, reliableIndex(votersOutgoing, indexOf, standing));
 }
 
 export function hasMajority(voters: readonly NodeId[], agrees: (node: NodeId) => boolean): boolean {
@@ -43,6 +65,11 @@ export function hasMajority(voters: readonly NodeId[], agrees: (node: NodeId) =>
   return voters.length === 0 || count >= majorityOf(voters.length);
 }
 
-export function hasQuorum(configuration: Configuration, agrees: (node: NodeId) => boolean): boolean {
-  return hasMajority(configuration.voters, agrees) && hasMajority(configuration.votersOutgoing, agrees);
+/** For one set of voters. */
+export function isQuorum(voters: readonly NodeId[], agrees: (node: NodeId) => boolean, standing: Standing = allSure): boolean {
+  return reliableIndex(voters, (node) => Number(agrees(node)), standing) > 0;
+}
+
+export function hasQuorum(configuration: Configuration, agrees: (node: NodeId) => boolean, standing: Standing = allSure): boolean {
+  return isQuorum(configuration.voters, agrees, standing) && isQuorum(configuration.votersOutgoing, agrees, standing);
 }

@@ -7,8 +7,10 @@
  * throughout.
  */
 import { assert, type Random, unreachable } from "@cfs/core";
+import { appendOwn } from "./append-own.ts";
 import { applyChange, type Configuration, type ConfigurationChange } from "./configuration.ts";
 import { encodeConfiguration } from "./configuration-format.ts";
+import { answerHalted, halt } from "./contradiction.ts";
 import { Core } from "./core.ts";
 import { afterPersist, campaign, checkQuorum, handleVote, handleVoteReply, tickElection } from "./election.ts";
 import { type EntryKind, entryKinds, type NodeId, nobody } from "./entry.ts";
@@ -18,12 +20,13 @@ import { followIntoQuiet, quiesce, wake, wakeForMessage } from "./quiesce.ts";
 import { broadcastHeartbeat, handleHeartbeatReply, handleReadIndex, handleReadIndexReply, holdsLease, requestRead } from "./read.ts";
 import type { ProposeRefusal, ProposeResult, Ready, ReadResult } from "./ready.ts";
 import { ReadyBuilder } from "./ready-builder.ts";
-import { appendOwn, favour, handleAppend, handleAppendReply, handleHeartbeat, maybeCommit } from "./replication.ts";
+import { favour, handleAppend, handleAppendReply, handleHeartbeat, maybeCommit } from "./replication.ts";
 import { type RaftRules, standardRules } from "./rules.ts";
 import { handleSnapshot, handleSnapshotReply, tickStreams } from "./snapshot.ts";
 import { compactableIndex, type RaftStatus, statusOf } from "./status.ts";
 import type { LogStorage } from "./storage.ts";
 import { beginTransfer, tickTransfer } from "./transfer.ts";
+import { handleReassure } from "./unsure.ts";
 
 export interface RaftParts {
   readonly storage: LogStorage;
@@ -65,6 +68,7 @@ export class Raft {
   step(message: Message): void {
     const core = this.#core;
     assert(message.to === core.id, "the message is for this replica");
+    if (core.contradiction !== null) return answerHalted(core, core.contradiction, message);
     if (message.type === "heartbeat" && message.quiesce && followIntoQuiet(core, message)) return;
     wakeForMessage(core, message);
     if (isWelcome(core, message)) dispatch(core, message);
@@ -180,6 +184,27 @@ export class Raft {
     if (progress?.state === "replicate") progress.becomeProbe();
   }
 
+  /**
+   * A quorum with unsure voters waits for all other voters, but not for these. The host counts each
+   * of them as one that has lost its log.
+   */
+  setFailed(nodes: ReadonlySet<NodeId>): void {
+    const core = this.#core;
+    core.failed = nodes;
+    if (core.isLeader && core.unsure.size > 0) maybeCommit(core);
+  }
+
+  /** As the option `isUnsure`. Call it before the first message from another replica. */
+  doubtLog(): void {
+    this.#core.becomeUnsure();
+  }
+
+  /** This replica is sure from now on. For a group with members that know no unsure replicas. */
+  trustLog(): void {
+    this.#core.trustsLog = true;
+    this.#core.becomeSure();
+  }
+
   /** The next elections wait rank × electionTicks longer; 0 to 8. */
   setRank(rank: number): void {
     assert(Number.isSafeInteger(rank) && rank >= 0 && rank <= 8, "rank is in range");
@@ -264,6 +289,14 @@ export class Raft {
     return this.#core.isQuiescent;
   }
 
+  get isUnsure(): boolean {
+    return this.#core.nonce !== 0;
+  }
+
+  get isHalted(): boolean {
+    return this.#core.contradiction !== null;
+  }
+
   get isLeader(): boolean {
     return this.#core.isLeader;
   }
@@ -306,6 +339,7 @@ function tickLeader(core: Core, stretch: number): void {
  * was answered.
  */
 function isWelcome(core: Core, message: Message): boolean {
+  if (message.type === "contradiction") return true;
   // Whoever hears from a leader helps nobody against it, whatever the term says (section 4.2.3).
   if (message.type === "vote" && !message.force && message.term >= core.term && core.isLed) return false;
   if (message.term > core.term) return isWelcomeFromLaterTerm(core, message);
@@ -339,18 +373,15 @@ function dispatch(core: Core, message: Message): void {
     case "voteReply":
       return handleVoteReply(core, message);
     case "append":
-      followLeader(core, message.from);
-      return handleAppend(core, message);
+      return followLeader(core, message.from) ? handleAppend(core, message) : undefined;
     case "appendReply":
       return handleAppendReply(core, message);
     case "heartbeat":
-      followLeader(core, message.from);
-      return handleHeartbeat(core, message);
+      return followLeader(core, message.from) ? handleHeartbeat(core, message) : undefined;
     case "heartbeatReply":
       return handleHeartbeatReply(core, message);
     case "snapshot":
-      followLeader(core, message.from);
-      return handleSnapshot(core, message);
+      return followLeader(core, message.from) ? handleSnapshot(core, message) : undefined;
     case "snapshotReply":
       return handleSnapshotReply(core, message);
     case "timeoutNow":
@@ -361,13 +392,18 @@ function dispatch(core: Core, message: Message): void {
       return handleReadIndex(core, message);
     case "readIndexReply":
       return handleReadIndexReply(core, message);
+    case "reassure":
+      return handleReassure(core, message);
+    case "contradiction":
+      return halt(core, { witness: message.witness, leader: message.leader });
     default:
       return unreachable(message, "message of a known type");
   }
 }
 
-/** Somebody leads this term: a candidate gives way. */
-function followLeader(core: Core, leader: NodeId): void {
-  assert(!core.isLeader, "a term has one leader");
-  if (core.role !== "follower") core.becomeFollower(core.term, leader);
+/** Somebody leads this term: a candidate gives way. False: this replica leads it too. */
+function followLeader(core: Core, leader: NodeId): boolean {
+  if (core.isLeader) halt(core, { witness: core.id, leader }, leader);
+  else if (core.role !== "follower") core.becomeFollower(core.term, leader);
+  return core.contradiction === null;
 }

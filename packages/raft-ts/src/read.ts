@@ -9,11 +9,13 @@
  */
 import { assert } from "@cfs/core";
 import { isVoter } from "./configuration.ts";
+import { halt } from "./contradiction.ts";
 import type { Core, PendingRead } from "./core.ts";
 import { type NodeId, nobody } from "./entry.ts";
 import type { HeartbeatReplyMessage, ReadIndexMessage, ReadIndexReplyMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import type { ReadResult } from "./ready.ts";
+import { noteNonce } from "./unsure.ts";
 
 const asked: ReadResult = { ok: true };
 
@@ -130,7 +132,11 @@ export function startReadRound(core: Core): void {
 }
 
 function confirmedRound(core: Core): number {
-  return core.rules.quorumIndex(core.configuration, (node) => (node === core.id ? core.round : (core.progress.get(node)?.round ?? 0)));
+  return core.rules.quorumIndex(
+    core.configuration,
+    (node) => (node === core.id ? core.round : (core.progress.get(node)?.round ?? 0)),
+    core,
+  );
 }
 
 export function releaseReads(core: Core): void {
@@ -165,7 +171,9 @@ export function holdsLease(core: Core): boolean {
 export function handleHeartbeatReply(core: Core, message: HeartbeatReplyMessage): void {
   const progress = core.progress.get(message.from);
   if (!core.isLeader || progress === undefined) return;
-  assert(message.round <= core.round, "nobody answers a round before it began");
+  // Somebody has led this term before.
+  if (message.round > core.round) return halt(core, { witness: message.from, leader: core.id }, message.from);
+  noteNonce(core, progress, message);
   progress.isActive = true;
   progress.heardTick = core.tickCount;
   progress.isProbeSent = false;

@@ -108,6 +108,7 @@ export class ReadyBuilder {
       readsRefused: handed(core.readsRefused),
       mustSync: entries.length > 0 || snapshot !== null || isHardUrgent,
       softState,
+      waived: core.waived,
     };
     this.#hard = hardState ?? this.#hard;
     this.#soft = softState ?? this.#soft;
@@ -129,6 +130,7 @@ export class ReadyBuilder {
 
   #clear(): void {
     const core = this.#core;
+    core.waived = null;
     if (core.chunks.length > 0) core.chunks = [];
     if (core.readAnswers.length > 0) core.readAnswers = [];
     if (core.readsRefused.length > 0) core.readsRefused = [];

@@ -69,6 +69,11 @@ export interface Ready {
   readonly mustSync: boolean;
   /** Null: unchanged. */
   readonly softState: SoftState | null;
+  /**
+   * A leader has committed without these failed voters, and without a majority of sure ones. If an
+   * unsure voter has really forgotten something, committed entries may be gone.
+   */
+  readonly waived?: readonly NodeId[] | null;
 }
 
 export type ProposeRefusal =

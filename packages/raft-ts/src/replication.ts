@@ -8,15 +8,18 @@
  * committing later than Raft allows is always safe (docs/internals/raft.md, "The gate").
  */
 import { assert } from "@cfs/core";
+import { appendOwn } from "./append-own.ts";
 import { isJoint, leaveJoint } from "./configuration.ts";
 import { encodeConfiguration } from "./configuration-format.ts";
+import { appendContradicts, halt } from "./contradiction.ts";
 import type { Core } from "./core.ts";
-import { type Entry, entryBytes, type EntryKind, entryKinds, type NodeId, nobody } from "./entry.ts";
+import { type Entry, entryBytes, entryKinds, type NodeId, nobody } from "./entry.ts";
 import type { AppendMessage, AppendReplyMessage, HeartbeatMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { readsAfterCommit } from "./read.ts";
 import { beginSnapshot, sendChunks } from "./snapshot.ts";
 import { continueTransfer } from "./transfer.ts";
+import { endDoubts, noteNonce, noteWaived } from "./unsure.ts";
 
 const nothing: readonly Entry[] = Object.freeze([]);
 /** A follower that is not favoured may lack so many entries for each tick of the favour. */
@@ -31,19 +34,6 @@ export function favour(core: Core, nodes: readonly NodeId[] | null, ticks = 1): 
   if (core.favoured === null) core.favourElapsed = 0;
   core.favourTicks = core.favoured === null ? ticks : Math.min(ticks, core.favourTicks);
   core.favoured = nodes;
-}
-
-/** Leader: one more entry of its own term. */
-export function appendOwn(core: Core, kind: EntryKind, data: Uint8Array): number {
-  assert(core.isLeader, "only a leader makes entries");
-  const entry: Entry = { term: core.term, index: core.log.lastIndex + 1, kind, data };
-  const entries = [entry];
-  core.log.append(entries);
-  core.uncommittedBytes += entryBytes(entry);
-  core.areAppendsDue = true;
-  if (kind !== entryKinds.command) core.favoured = null;
-  if (kind === entryKinds.configuration && core.history.append(entries)) core.syncProgress();
-  return entry.index;
 }
 
 /** Leader: everything that the followers are owed and have room for. */
@@ -109,6 +99,7 @@ function reply(core: Core, to: number, index: number): AppendReplyMessage {
 }
 
 export function handleAppend(core: Core, message: AppendMessage): void {
+  if (appendContradicts(core, message)) return halt(core, { witness: core.id, leader: message.from }, message.from);
   core.heardFromLeader(message.from);
   const { log, rules } = core;
   const { prevIndex, prevTerm, entries } = message;
@@ -144,6 +135,8 @@ function hasAll(core: Core, progress: Progress): boolean {
 export function handleAppendReply(core: Core, message: AppendReplyMessage): void {
   const progress = core.progress.get(message.from);
   if (!core.isLeader || progress === undefined) return;
+  if (!message.rejected && message.index > core.log.lastIndex) return halt(core, { witness: message.from, leader: core.id }, message.from);
+  noteNonce(core, progress, message);
   progress.isActive = true;
   progress.heardTick = core.tickCount;
   // The first answer to an entry commits nothing, and should not cost the host a Ready.
@@ -154,7 +147,6 @@ export function handleAppendReply(core: Core, message: AppendReplyMessage): void
     progress.rejectedAt(message.index, hint);
     return;
   }
-  assert(message.index <= core.log.lastIndex, "nobody holds more than the leader of its term");
   // No answer to a probe is this low. It is from before the member was removed and added again,
   // and the member may have dropped its log between the two.
   if (progress.state === "probe" && progress.match === 0 && message.index < progress.next - 1) return;
@@ -168,19 +160,28 @@ export function handleAppendReply(core: Core, message: AppendReplyMessage): void
 }
 
 export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
-  // The leader counts entries that this replica has dropped. The leader of a new term asks again.
-  if (message.commit > core.log.lastIndex && core.options.floor.index > 0) return core.becomeFollower(core.term + 1, nobody);
-  assert(message.commit <= core.log.lastIndex, "the log has all that this replica has acknowledged; was it restored from an old copy?");
+  if (message.commit > core.log.lastIndex && core.nonce === 0) {
+    // The leader counts entries that this replica has dropped or lost. That of a new term asks
+    // again.
+    if (core.options.floor.index > 0 || core.trustsLog) return core.becomeFollower(core.term + 1, nobody);
+    core.becomeUnsure();
+  }
   core.heardFromLeader(message.from);
   core.roundSeen = Math.max(core.roundSeen, message.round);
-  core.log.commitTo(message.commit);
+  if (core.rules.takesHeartbeatCommit(core.nonce !== 0)) core.log.commitTo(Math.min(message.commit, core.log.lastIndex));
   core.send({ type: "heartbeatReply", from: core.id, to: message.from, term: core.term, round: message.round });
 }
 
 /** Leader: commits what a quorum holds and the gate lets through. */
 export function maybeCommit(core: Core): void {
+  commitHeld(core);
+  // A voter that has become sure can complete the quorum for later entries.
+  while (core.isLeader && core.unsure.size > 0 && endDoubts(core)) commitHeld(core);
+}
+
+function commitHeld(core: Core): void {
   const { log, rules } = core;
-  const held = rules.quorumIndex(core.configuration, core.matchOf);
+  const held = rules.quorumIndex(core.configuration, core.matchOf, core);
   if (held <= log.commit) return;
   assert(held <= log.lastIndex, "a quorum holds no more than the leader has");
   const commit = rules.commitIndex({
@@ -191,6 +192,7 @@ export function maybeCommit(core: Core): void {
     gateIndex: core.gateIndex,
   });
   if (commit <= log.commit) return;
+  if (core.unsure.size > 0) noteWaived(core, held);
   log.commitTo(commit);
   core.areAppendsDue = true;
   readsAfterCommit(core);

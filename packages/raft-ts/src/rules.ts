@@ -9,7 +9,7 @@
 import type { Configuration } from "./configuration.ts";
 import { type Entry, type HardState, type NodeId, nobody } from "./entry.ts";
 import type { Message } from "./message.ts";
-import { hasQuorum, quorumIndex } from "./quorum.ts";
+import { hasQuorum, quorumIndex, type Standing } from "./quorum.ts";
 
 /** Everything that a voter looks at (thesis, figure 3.1, "RequestVote"). */
 export interface VoteQuestion {
@@ -18,6 +18,7 @@ export interface VoteQuestion {
   readonly candidateTerm: number;
   readonly candidateLastTerm: number;
   readonly candidateLastIndex: number;
+  readonly isCandidateUnsure?: boolean;
   readonly term: number;
   readonly vote: NodeId;
   readonly leader: NodeId;
@@ -69,6 +70,14 @@ export interface LedQuestion {
   readonly electionTicks: number;
 }
 
+export interface ProofQuestion {
+  /** Of an entry that was made after the start of the unsure replica; 0 while there is none. */
+  readonly proofIndex: number;
+  /** How far that replica has the log. */
+  readonly match: number;
+  readonly commit: number;
+}
+
 export interface RaftRules {
   /** Section 3.6.1: one vote a term, and only for a log that is at least as complete. */
   grantVote(question: VoteQuestion): boolean;
@@ -77,9 +86,9 @@ export interface RaftRules {
   /** Whether messages of `messageTerm` are still listened to. */
   acceptsTerm(messageTerm: number, term: number): boolean;
   /** What `agrees` covers is enough for a decision of the configuration. */
-  hasQuorum(configuration: Configuration, agrees: (node: NodeId) => boolean): boolean;
+  hasQuorum(configuration: Configuration, agrees: (node: NodeId) => boolean, standing?: Standing): boolean;
   /** The largest value that a quorum has reached. */
-  quorumIndex(configuration: Configuration, indexOf: (node: NodeId) => number): number;
+  quorumIndex(configuration: Configuration, indexOf: (node: NodeId) => number, standing?: Standing): number;
   /**
    * Section 3.6.2: only entries of the leader's own term are committed by counting replicas. The
    * gate only ever lowers the answer.
@@ -127,6 +136,16 @@ export interface RaftRules {
   mayChangeConfiguration(question: ChangeQuestion): boolean;
   /** A part of a snapshot fits behind what came before. */
   acceptsChunk(offset: number, expectedOffset: number): boolean;
+  /** An unsure replica lacks nothing that it has promised (unsure.ts). */
+  isProven(question: ProofQuestion): boolean;
+  /** A vote for an earlier incarnation was given for a log that the candidate may have lost. */
+  countsVote(echo: number, nonce: number): boolean;
+  /** Whether a leader asks again where the log of a new incarnation agrees. */
+  forgetsMatch(match: number): boolean;
+  /**
+   * A heartbeat relies on old acknowledgements, and a log that went back may have other entries.
+   */
+  takesHeartbeatCommit(isUnsure: boolean): boolean;
 }
 
 function isUpToDate(question: VoteQuestion): boolean {
@@ -138,7 +157,8 @@ function isUpToDate(question: VoteQuestion): boolean {
 
 function isVoteFree(question: VoteQuestion): boolean {
   return (
-    question.vote === question.candidate ||
+    // An unsure candidate may have won this term already, and made entries in it.
+    (question.vote === question.candidate && question.isCandidateUnsure !== true) ||
     (question.vote === nobody && question.leader === nobody) ||
     (question.preVote && question.candidateTerm > question.term)
   );
@@ -188,4 +208,8 @@ export const standardRules: RaftRules = {
     sentTick !== null && tick - sentTick <= electionTicks - clockDriftTicks - roundingTicks,
   mayChangeConfiguration: ({ configurationIndex, commit, termStartIndex }) => configurationIndex <= commit && commit >= termStartIndex,
   acceptsChunk: (offset, expectedOffset) => offset === expectedOffset,
+  isProven: ({ proofIndex, match, commit }) => proofIndex > 0 && Math.min(match, commit) >= proofIndex,
+  countsVote: (echo, nonce) => echo === nonce,
+  forgetsMatch: (match) => match > 0,
+  takesHeartbeatCommit: (isUnsure) => !isUnsure,
 };

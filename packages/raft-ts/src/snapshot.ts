@@ -8,6 +8,7 @@
  * longer than until the next Ready.
  */
 import { assert } from "@cfs/core";
+import { contradictsCommit, halt } from "./contradiction.ts";
 import type { Core } from "./core.ts";
 import type { AppendReplyMessage, SnapshotMessage, SnapshotReplyMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
@@ -80,6 +81,8 @@ function isKnown(core: Core, { meta }: SnapshotMessage): boolean {
 }
 
 export function handleSnapshot(core: Core, message: SnapshotMessage): void {
+  if (contradictsCommit(core, message.meta.index, message.meta.term))
+    return halt(core, { witness: core.id, leader: message.from }, message.from);
   core.heardFromLeader(message.from);
   if (isKnown(core, message)) {
     core.send(holds(core, core.log.commit));

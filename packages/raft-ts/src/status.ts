@@ -3,6 +3,7 @@
  * transfer to, what to compact).
  */
 import type { Configuration } from "./configuration.ts";
+import type { Contradiction } from "./contradiction.ts";
 import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { Role } from "./ready.ts";
@@ -21,6 +22,8 @@ export interface ProgressStatus {
   readonly inflightBytes: number;
   /** Heard from since the last check of the quorum. */
   readonly isActive: boolean;
+  /** It may have forgotten votes or entries. */
+  readonly isUnsure?: boolean;
   /** Of the snapshot that streams to it, or null. */
   readonly snapshotIndex: number | null;
   readonly snapshotOffset: number;
@@ -46,6 +49,12 @@ export interface RaftStatus {
   /** These voters refused this replica in its last election. */
   readonly refusedBy: readonly NodeId[];
   readonly isQuiescent: boolean;
+  /** This replica may have forgotten votes or entries. */
+  readonly isUnsure?: boolean;
+  /** This replica if it is unsure, and those that were when they answered it last. */
+  readonly unsure?: readonly NodeId[];
+  /** Why this replica has halted; null while it works. */
+  readonly contradiction?: Contradiction | null;
   /** 0: no transfer under way. */
   readonly transferTarget: NodeId;
   readonly uncommittedBytes: number;
@@ -72,10 +81,13 @@ export function statusOf(core: Core): RaftStatus {
     isConfigurationCommitted: core.history.currentIndex <= log.commit,
     refusedBy: core.refusedBy,
     isQuiescent: core.isQuiescent,
+    isUnsure: core.nonce !== 0,
+    unsure: [...core.unsure],
+    contradiction: core.contradiction,
     transferTarget: core.transferTarget,
     uncommittedBytes: core.uncommittedBytes,
     readsPending: core.reads.length,
-    progress: [...core.progress.values()].map((progress) => progress.status()),
+    progress: [...core.progress.values()].map((progress) => progress.status(core.unsure.has(progress.node))),
   };
 }
 

@@ -64,6 +64,10 @@ export function someMessage(random: Random): Message {
     () => ({ type: "timeoutNow", ...envelope }),
     () => ({ type: "readIndex", ...envelope, context: index }),
     () => ({ type: "readIndexReply", ...envelope, context: count(random), index }),
+    () => ({ type: "heartbeatReply", ...envelope, round: index, nonce: 1 + count(random) }),
+    () => ({ type: "voteReply", ...envelope, preVote: false, granted: true, echo: 1 + index, ...(flip(random) && { nonce: from }) }),
+    () => ({ type: "reassure", ...envelope, echo: 1 + index }),
+    () => ({ type: "contradiction", ...envelope, witness: from, leader: envelope.to }),
   ];
   return (messages[Math.floor(random.next() * messages.length)] as () => Message)();
 }

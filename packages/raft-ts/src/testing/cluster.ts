@@ -28,6 +28,14 @@ export function seededRandom(seed: number): Random {
   return { next, bytes: (target) => target.map(() => Math.floor(next() * 256)) };
 }
 
+interface Past {
+  readonly durable: MemoryLog;
+  readonly applied: Replica["applied"];
+  readonly appliedIndex: number;
+}
+
+const pastsMax = 16;
+
 export class Replica {
   readonly id: NodeId;
   /** What the running replica reads, durable or not. */
@@ -36,6 +44,7 @@ export class Replica {
   isUp = true;
   /** Its host does nothing by itself: a test takes each of its steps. */
   isHeld = false;
+  mayForget = false;
   /** The state machine: every command that was applied, with its index. */
   applied: { readonly index: number; readonly text: string }[] = [];
   appliedIndex = 0;
@@ -46,6 +55,8 @@ export class Replica {
   /** What the host is at, between begin() and finish(). */
   #ready: Ready | null = null;
   #isStored = false;
+  /** What was durable before each of the last syncs. */
+  readonly #pasts: Past[] = [];
   readonly #create: (log: MemoryLog, applied: number) => Raft;
   readonly onReady: (ready: Ready) => void;
 
@@ -69,10 +80,19 @@ export class Replica {
     this.raft = this.#create(this.log, this.appliedIndex);
   }
 
+  /** Crashes, and the disk loses so many synced writes. Only for a replica that starts unsure. */
+  forget(count: number): void {
+    this.isUp = false;
+    const [past] = this.#pasts.splice(-count);
+    if (past !== undefined) [this.#durable, this.applied, this.appliedIndex] = [past.durable, past.applied, past.appliedIndex];
+  }
+
   #store(ready: Ready): void {
     this.log.store(ready);
     this.#unsynced.push(ready);
     if (!ready.mustSync) return;
+    if (this.mayForget) this.#pasts.push({ durable: this.#durable.copy(), applied: [...this.applied], appliedIndex: this.appliedIndex });
+    if (this.#pasts.length > pastsMax) this.#pasts.shift();
     for (const stored of this.#unsynced) this.#durable.store(stored);
     this.#unsynced = [];
   }
@@ -180,6 +200,7 @@ export class Cluster {
         { ...raft, ...own, id, applied },
       );
     const replica = new Replica(id, log, create, (ready) => this.onReady(id, ready));
+    replica.mayForget = replica.raft.isUnsure;
     this.replicas.set(id, replica);
     return replica;
   }
@@ -293,8 +314,10 @@ export class Cluster {
   /**
    * Election Safety, State Machine Safety, Log Matching of what is committed, Leader Completeness.
    */
-  check({ id, raft, log, applied, appliedIndex }: Replica): void {
+  check({ id, raft, log, applied, appliedIndex, mayForget }: Replica): void {
     const { term, commit, role, stableIndex, firstIndex } = raft.status();
+    assert(!raft.isHalted, "no logs contradict each other");
+    assert(mayForget || !raft.isUnsure, "a replica keeps what it has acknowledged");
     if (role === "leader") {
       assert((this.#leaders.get(term) ?? id) === id, `term ${term} has one leader`);
       if (!this.#leaders.has(term)) this.#checkComplete(id, log);

@@ -59,6 +59,10 @@ function describeBody(message: Message): string {
       return "may I read?";
     case "readIndexReply":
       return `read at ${message.index}`;
+    case "reassure":
+      return "you lack nothing";
+    case "contradiction":
+      return `the logs of ${message.witness} and ${message.leader} contradict each other`;
     default:
       return unreachable(message, "message of a known type");
   }

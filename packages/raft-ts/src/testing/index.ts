@@ -4,4 +4,4 @@
  */
 export { Cluster, Replica, seededRandom } from "./cluster.ts";
 export type { ClusterOptions } from "./cluster.ts";
-export { plantedRaftBugs, rulesWithBug } from "./planted.ts";
+export { plantedRaftBugs, plantedUnsureBugs, rulesWithBug } from "./planted.ts";

@@ -8,7 +8,7 @@
 import { assert } from "@cfs/core";
 import type { Configuration } from "../configuration.ts";
 import type { NodeId } from "../entry.ts";
-import { hasMajority, majorityIndex } from "../quorum.ts";
+import { hasMajority, majorityIndex, type Standing } from "../quorum.ts";
 import { type RaftRules, standardRules, type VoteQuestion } from "../rules.ts";
 
 function isUpToDate({ candidateLastTerm, candidateLastIndex, lastTerm, lastIndex }: VoteQuestion): boolean {
@@ -73,7 +73,28 @@ export const plantedRaftBugs: Readonly<Record<string, Partial<RaftRules>>> = {
   snapshotWithAHole: { acceptsChunk: () => true },
 };
 
+/** Replaces what a replica knows about the voters in each quorum. */
+function withStanding(change: (standing: Standing) => Standing): Partial<RaftRules> {
+  return {
+    hasQuorum: (configuration, agrees, standing) => standardRules.hasQuorum(configuration, agrees, standing && change(standing)),
+    quorumIndex: (configuration, indexOf, standing) => standardRules.quorumIndex(configuration, indexOf, standing && change(standing)),
+  };
+}
+
+/** These need replicas that start unsure, and disks that lose synced writes. */
+export const plantedUnsureBugs: Readonly<Record<string, Partial<RaftRules>>> = {
+  anyMajorityIsAQuorum: withStanding(({ failed }) => ({ unsure: new Set(), failed })),
+  anyMajorityAfterAFailure: withStanding(({ unsure, failed }) => ({ unsure: failed.size > 0 ? new Set() : unsure, failed })),
+  sureWhenTheLogMatches: { isProven: ({ match }) => match > 0 },
+  sureBeforeItHasTheEntry: { isProven: ({ proofIndex, commit }) => proofIndex > 0 && commit >= proofIndex },
+  keepTheMatchOfWhoForgot: { forgetsMatch: () => false },
+  repeatAGrant: { grantVote: (question) => standardRules.grantVote({ ...question, isCandidateUnsure: false }) },
+  countAVoteForAnEarlierStart: { countsVote: () => true },
+  commitByHeartbeatWhileUnsure: { takesHeartbeatCommit: () => true },
+};
+
 export function rulesWithBug(bug: string): RaftRules {
-  assert(plantedRaftBugs[bug] !== undefined, "the bug is one of plantedRaftBugs");
-  return { ...standardRules, ...plantedRaftBugs[bug] };
+  const wrong = plantedRaftBugs[bug] ?? plantedUnsureBugs[bug];
+  assert(wrong !== undefined, "the bug is one of the planted ones");
+  return { ...standardRules, ...wrong };
 }

@@ -8,17 +8,19 @@
  * disks and clocks.
  */
 import { assert } from "@cfs/core";
-import type { ConfigurationStep } from "../configuration.ts";
+import { applyChange, type ConfigurationStep } from "../configuration.ts";
 import type { NodeId } from "../entry.ts";
 import type { RaftOptions } from "../options.ts";
 import type { Ready } from "../ready.ts";
 import type { RaftRules } from "../rules.ts";
+import { Amnesia } from "./amnesia.ts";
 import { Cluster, type Replica, seededRandom } from "./cluster.ts";
 
 export interface StormOptions {
   readonly seed: number;
   readonly steps: number;
   readonly rules?: RaftRules;
+  /** With `isUnsure`, disks also lose synced writes. */
   readonly raft?: Partial<RaftOptions>;
 }
 
@@ -40,6 +42,8 @@ export class Storm {
   readonly #isLeased: boolean;
   /** Hosts do each Ready in one go. */
   readonly #isPatient: boolean;
+  /** The voters that a change must leave; Infinity allows no change. */
+  #votersMin = 0;
   #proposed = 0;
   #committed = 0;
   /** Entries that some leader's host waits for, as index and term, and who asked. */
@@ -80,7 +84,30 @@ export class Storm {
       else this.cluster.add(id);
     }
     this.cluster.onReady = (id, ready) => this.#observe(id, ready);
-    this.#actions = this.#weights();
+    this.#actions = [...this.#weights(), ...(raft?.isUnsure === true ? this.#amnesiaWeights(voters.length) : [])];
+  }
+
+  #amnesiaWeights(voterCount: number): readonly (readonly [number, () => void])[] {
+    this.#votersMin = this.#chance() < 0.3 ? 3 : Infinity;
+    const amnesia = new Amnesia(this.cluster, this.#chance, this.#votersMin === 3 ? 1 : (voterCount - 1) / 2);
+    const cutPower = (): void => {
+      for (const id of nodes) this.cluster.crash(id);
+      amnesia.forget(this.#node());
+      for (const id of nodes) if (this.#chance() < 0.7) this.cluster.at(id).restart();
+    };
+    const forgetAtOnce = (id: NodeId): void => {
+      amnesia.forget(id);
+      this.cluster.at(id).restart();
+    };
+    return [
+      [0.1, cutPower],
+      [0.3, () => forgetAtOnce(this.#node())],
+      [0.1, () => this.#atLeader(({ id }) => forgetAtOnce(id))],
+      [0.2, () => amnesia.fail(this.#node())],
+      [0.1, () => amnesia.pardon()],
+      [2, () => this.#restart()],
+      [0.3, () => this.#calm(10)],
+    ];
   }
 
   #weights(): readonly (readonly [number, () => void])[] {
@@ -194,8 +221,11 @@ export class Storm {
     const steps: ConfigurationStep[] = [];
     for (let count = this.#chance() < 0.5 ? 1 : 2; count > 0; count--)
       steps.push({ type: types[Math.floor(this.#chance() * 3)] ?? "remove", node: this.#node() });
-    for (const { isUp, raft } of this.cluster.replicas.values())
-      if (isUp && raft.isLeader) raft.proposeConfiguration({ type: "change", steps, transition: "auto" });
+    const change = { type: "change", steps, transition: "auto" } as const;
+    for (const { isUp, raft } of this.cluster.replicas.values()) {
+      if (!isUp || !raft.isLeader) continue;
+      if ((applyChange(raft.status().configuration, change)?.voters.length ?? 0) >= this.#votersMin) raft.proposeConfiguration(change);
+    }
   }
 
   #compact(): void {
@@ -267,7 +297,8 @@ export class Storm {
       const { raft } = this.cluster.at(id);
       raft.propose(Buffer.from(text));
       const { voters } = raft.status().configuration;
-      if (voters.every((voter) => this.cluster.at(voter).applied.some((command) => command.text === text))) return;
+      const isDone = (voter: Replica): boolean => !voter.raft.isUnsure && voter.applied.some((command) => command.text === text);
+      if (voters.every((voter) => isDone(this.cluster.at(voter)))) return;
     }
     const states = [...this.cluster.replicas.values()].map(({ raft }) => JSON.stringify(raft.status()));
     throw new Error(`no progress after the storm:\n${states.join("\n")}`);

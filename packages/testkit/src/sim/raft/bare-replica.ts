@@ -12,6 +12,7 @@ import type { Configuration, ConfigurationChange, Entry, Message, RaftOptions, R
 
 import type { RegisterOutput } from "../../linearizability/index.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
+import { SafetyViolation } from "../violation.ts";
 import { emptyBatch } from "./bare-log.ts";
 import type { BareLog, Batch, StoredSnapshot } from "./bare-log.ts";
 import type { RaftChecker } from "./raft-checker.ts";
@@ -111,6 +112,8 @@ export class BareReplica {
   step(message: Message): void {
     assert(this.#host.owedTicks() === 0, "a host gives the ticks that are due before a message");
     this.raft.step(message);
+    if (this.raft.isUnsure || this.raft.isHalted)
+      throw new SafetyViolation("logs stay", `n${message.to} has forgotten or contradicts a commit`);
     if (this.#isWriting && this.role === "leader") this.#checkCommit();
     this.pump();
   }

@@ -9,6 +9,7 @@ import { Raft } from "raft-ts";
 import type { LogStorage, RaftOptions, RaftParts, Ready } from "raft-ts";
 
 import type { RaftChecker } from "../raft/raft-checker.ts";
+import { SafetyViolation } from "../violation.ts";
 
 export class WatchedRaft extends Raft {
   readonly #checker: RaftChecker;
@@ -25,6 +26,7 @@ export class WatchedRaft extends Raft {
 
   override advance(ready: Ready): void {
     super.advance(ready);
+    if (this.isUnsure || this.isHalted) throw new SafetyViolation("logs stay", `n${this.#node} has forgotten or contradicts a commit`);
     const first = ready.entries[0];
     if (first !== undefined) this.#checker.stored(this.#node, ready.entries, this.#storage.term(first.index - 1) ?? 0);
     if (ready.hardState !== null) this.#checker.commit(this.#node, ready.hardState.commit, false);
