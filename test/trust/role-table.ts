@@ -23,7 +23,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     scrubStop volumeChange bucketList bucketCreate
   `),
   admin: words(`
-    shutdown safetySet nodeRemove encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
+    shutdown safetySet nodeRemove nodeFail encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     kmsAdd kmsCheck kmsSet kmsRemove diskAutoDrain
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
     volumeDelete volumeRollback bucketSet bucketDelete

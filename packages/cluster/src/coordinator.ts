@@ -19,9 +19,10 @@ import type { EpochChange, EpochChanges } from "./epoch-changes.ts";
 import type { Checkups } from "./half-dead/checkups.ts";
 import type { CallStreams } from "./peers/call-streams.ts";
 import { DarkWatch, newestReplica } from "./replicas/dark-watch.ts";
-import type { Darkness } from "./replicas/dark-watch.ts";
+import type { Darkness, DarkWatchParts } from "./replicas/dark-watch.ts";
 import { nextLeaders, prefer, replaceLeaders } from "./replicas/leader-plan.ts";
 import type { ShardChoice } from "./replicas/leader-plan.ts";
+import { obstacleText } from "./replicas/obstacles.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters } from "./replicas/replica-plan.ts";
 import { seatsWithSixth } from "./replicas/sixth-node.ts";
@@ -34,7 +35,7 @@ import { lostMajority } from "./serving-calls.ts";
 import { Licences } from "./licences.ts";
 import type { ClusterTime } from "./time/cluster-time.ts";
 
-export interface CoordinatorParts {
+export interface CoordinatorParts extends Pick<DarkWatchParts, "failed"> {
   readonly replicas: Replicas;
   readonly streams: Pick<CallStreams, "call" | "reset">;
   readonly isUp: (node: number) => boolean;
@@ -156,7 +157,7 @@ export class Coordinator {
     this.#parts.time.decide(replicas.self, this.#up, offers.values());
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
     this.#lostMajority = "";
-    const dark = this.#darkness(offers);
+    const [dark, failed] = [this.#darkness(offers), this.#parts.failed?.().all];
     const wanted = replaceLeaders(
       replicas.groups.map((_, shard) => (dark.shards.includes(shard) ? nobody : this.#choiceFor(shard, offers))),
     );
@@ -171,6 +172,7 @@ export class Coordinator {
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),
+      failed,
       pulses: new Map(),
       asking: new Set(),
       told: new Map(),
@@ -305,6 +307,8 @@ export class Coordinator {
     const { voters } = best;
     const lost = lostMajority(voters, isUp);
     if (lost !== null) this.#lostMajority = `shard ${shard} cannot work: ${lost}`;
+    const obstacle = this.#darkWatch.obstacleOf(shard, offers);
+    if (obstacle !== null) throw new CfsError("UNREACHABLE", `shard ${shard} cannot work: ${obstacleText(obstacle)}`);
     const able = voters.filter((node) => viewOf(node)?.voters.includes(node) === true);
     if (able.length === 0 || 2 * voters.filter(isUp).length < voters.length) {
       const missing = voters.filter((node) => !offers.has(node)).join(", ");

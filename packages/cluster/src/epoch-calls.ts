@@ -1,6 +1,6 @@
 /** What the coordinator says to the nodes, and what they answer (docs/internals/cluster.md). */
 import type { ClientId } from "@cfs/core";
-import type { LogPosition } from "@cfs/replication";
+import type { Contradiction, LogPosition } from "@cfs/replication";
 import type { Legacy, Stamp } from "@cfs/engine";
 import type { ClockReading } from "./time/cluster-time.ts";
 import type { CatchingUp } from "./replicas/lag-watch.ts";
@@ -16,6 +16,10 @@ export interface ReplicaView {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly isLeader: boolean;
+  /** It may have forgotten votes or entries. Absent if not. */
+  readonly isUnsure?: true;
+  /** Why it has halted. Absent while it works. */
+  readonly contradiction?: Contradiction;
 }
 
 /** In each answer. An older release lacks these fields. */

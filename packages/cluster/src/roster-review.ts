@@ -4,10 +4,11 @@ import { servingNodes } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
 import type { Beat, Pulse } from "./epoch-calls.ts";
 import type { EpochChanges } from "./epoch-changes.ts";
+import type { DarkWatchParts } from "./replicas/dark-watch.ts";
 import { spreadLeaders } from "./replicas/leader-plan.ts";
 import type { ReplicaOverview } from "./replicas/replica-overview.ts";
 
-interface ReviewParts {
+interface ReviewParts extends Pick<DarkWatchParts, "failed"> {
   readonly replicas: Replicas;
   readonly isBusy: () => boolean;
   /** The node has failed lately. */
@@ -31,6 +32,8 @@ export interface Round extends Roster {
   readonly pulses: Map<number, Pulse>;
   /** The nodes whose offers have counted. Any other one may bring a dark shard back. */
   readonly known: readonly number[];
+  /** The nodes that counted as failed then. A further one may do the same. */
+  readonly failed: ReadonlySet<number> | undefined;
   readonly asking: Set<number>;
   /** The last beat that each node has answered, as text. A beat grows with the cluster. */
   readonly told: Map<number, string>;
@@ -87,6 +90,9 @@ export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verd
   const isWhole = overview.dark.shards.length === 0;
   const back = isWhole ? undefined : beat.up.find((node) => round.pulses.has(node) && !round.known.includes(node));
   if (back !== undefined) return { wanted: owners, reason: `server ${back} is back, and some shards wait` };
+  const isAwaited = (node: number): boolean => overview.dark.missing.includes(node) && round.failed?.has(node) !== true;
+  const failed = overview.dark.obstacle && [...(parts.failed?.().all ?? [])].find(isAwaited);
+  if (failed !== undefined) return { wanted: owners, reason: `server ${failed} counts as failed, and some shards wait` };
   if (shards.length + overview.dark.shards.length < owners.length) return null;
   const reached = healthyNodes(round, replicas.self);
   const healthy = new Set([...reached].filter((node) => !parts.isUnfit(node)));

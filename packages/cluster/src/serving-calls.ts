@@ -24,6 +24,8 @@ export interface ServingCallsParts extends NodeCallsParts {
   readonly isUp: (node: number) => boolean;
   /** Why this node, as the coordinator, cannot begin an epoch; empty when nothing is known. */
   readonly problem: () => string;
+  /** Why the first shard does not work although a majority runs. */
+  readonly obstacle?: () => { readonly text: string; readonly advice: string } | null;
   /** Counts a call that a new epoch would interrupt. */
   readonly onBusy: (change: number) => void;
   /** Null unless this node coordinates. */
@@ -51,7 +53,7 @@ type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient; r
  * to serve.
  */
 async function targetOf(
-  { replicas, clock, security, addressOf: find, serving, isUp, problem }: ServingCallsParts,
+  { replicas, clock, security, addressOf: find, serving, isUp, problem, obstacle }: ServingCallsParts,
   context: CallContext,
 ): Promise<Target> {
   const { signal, isForwarded } = context;
@@ -74,6 +76,9 @@ async function targetOf(
     }
     await replicas.changed(lookMs);
   }
+  const found = obstacle?.();
+  if (found)
+    throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${found.text}`, { details: { next: found.advice } });
   const lost = lostMajority(replicas.voters, isUp);
   const why = lost ?? (problem() || "one is about to take over");
   throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {

@@ -35,7 +35,7 @@ import { Rest } from "./rest.ts";
 export interface ServingParts<Service extends Served>
   extends
     Omit<EngineHostParts<Service>, "cluster" | "beat" | "onSlow">,
-    Pick<CoordinatorParts, "onEpoch" | "time">,
+    Pick<CoordinatorParts, "onEpoch" | "time" | "failed">,
     Pick<CheckupsParts, "drivesProgress" | "isReachable" | "onExcluded">,
     Pick<CallStreamsParts, "clusterId" | "connect"> {
   readonly isUp: (node: number) => boolean;
@@ -235,7 +235,7 @@ export class Serving<Service extends Served> {
     this.#lost = { text: lostMajority, untilMs: this.#parts.clock.monotonicMs() + forsakenMs };
     const { groups, driver } = this.#parts.replicas;
     const replicas = groups.map((group) => {
-      const { configuration, lastTerm, stableIndex, role } = driver.status(group);
+      const { configuration, lastTerm, stableIndex, role, isUnsure, contradiction } = driver.status(group);
       if (stableIndex === 0 && configuration.voters.length === 0) return null;
       return {
         voters: [...new Set([...configuration.voters, ...configuration.votersOutgoing])],
@@ -243,6 +243,8 @@ export class Serving<Service extends Served> {
         lastTerm,
         lastIndex: stableIndex,
         isLeader: role === "leader",
+        ...(isUnsure === true && { isUnsure }),
+        ...(contradiction && { contradiction }),
       };
     });
     const { clockMs, encoded: time } = this.#parts.time;

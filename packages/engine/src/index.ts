@@ -34,6 +34,7 @@ export { agesMax } from "./features/reduce/cold-cursors.ts";
 export { Census } from "./upkeep/repair/census.ts";
 export { RateLimit } from "./upkeep/repair/rate-limit.ts";
 export { openNodeLog, openReplicas } from "./shards/node-log.ts";
+export type { ReplicasParts } from "./shards/replicas.ts";
 export type { NodeLog } from "./shards/node-log.ts";
 export { clientsOf, Shards, sumOf } from "./shards/shards.ts";
 export { epochsPerTerm, isPassing, servingNodes, Team } from "./shards/team.ts";

@@ -26,6 +26,7 @@ import { raftStorage } from "./raft-storage.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { bytesUpTo, isUnfinished, promptCheckpoint, skippableIndex, skipping } from "./skipped-entries.ts";
 import type { SnapshotBudget } from "./snapshot-stream.ts";
+import type { Standings } from "./standings.ts";
 import type { StateBatch } from "./state-batch-format.ts";
 import type { AppliedCommand, BatchFollower, SnapshotWriter, StateMachine } from "./state-machine.ts";
 import { Waiters } from "./waiters.ts";
@@ -58,6 +59,7 @@ export interface ReplicaParts<Result> {
   readonly wake: (replica: GroupReplica<Result>) => void;
   readonly fail: (reason: CfsError) => void;
   readonly ranks: PeerRanks;
+  readonly standings: Standings;
 }
 
 /** Groups that follow the wakeful one wait so many times electionTicks longer before they elect somebody by themselves. */
@@ -144,6 +146,7 @@ export class GroupReplica<Result> {
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
     const storage = raftStorage(entries, applied, this.catchUp.sources);
     this.raft = parts.makeRaft({ storage, random: parts.driver.random }, options);
+    parts.standings.opened(this);
     this.desk.advance(this.#appliedIndex);
     this.deferred = machine.deferred;
     if (this.deferred !== undefined) this.deferred.onFailed = parts.fail;
@@ -201,7 +204,7 @@ export class GroupReplica<Result> {
   /** A follower that has stored all it knows, with all payloads, up to an entry of its leader. */
   get isInStep(): boolean {
     if (this.isClosed || this.role !== "follower" || this.leader === 0 || this.underWay.length > 0) return false;
-    if (this.raft.hasReady || this.raft.isQuiescent || !this.waiters.isEmpty || this.catchUp.isFed) return false;
+    if (this.raft.hasReady || this.raft.isQuiescent || this.raft.isUnsure || !this.waiters.isEmpty || this.catchUp.isFed) return false;
     const { lastIndex, hardState } = this.#entries;
     return hardState.term === this.term && this.#entries.term(lastIndex) === this.term && this.desk.heldIndex === lastIndex;
   }
@@ -290,6 +293,7 @@ export class GroupReplica<Result> {
   }
 
   #begin(ready: Ready): void {
+    this.#parts.standings.began(this, ready);
     if (ready.softState !== null) this.#roleChanged(ready.softState);
     else if (ready.entries.some(({ kind }) => kind === entryKinds.configuration)) this.desk.setVoters(this.#voters());
     if (ready.entries.length > 0 || ready.committed.length > 0) this.#idleTicks = 0;

@@ -6,6 +6,7 @@ import type { EntryTraces } from "./entry-traces.ts";
 import type { GroupReplica } from "./group-replica.ts";
 import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
+import type { Standings } from "./standings.ts";
 import type { Turns } from "./turns.ts";
 
 export interface InboxParts<Result> {
@@ -13,6 +14,7 @@ export interface InboxParts<Result> {
   readonly traces: EntryTraces;
   readonly turns: Turns<Result>;
   readonly ranks: PeerRanks;
+  readonly standings: Standings;
   readonly wake: (replica: GroupReplica<Result>, isHeartbeat?: boolean) => void;
 }
 
@@ -43,6 +45,7 @@ export class Inbox<Result> {
         replica.catchUp.incoming(item);
         if (message.type === "append") raft.step(desk.admit(message, item.gate));
         else raft.step(this.#isLastWords(from, message) ? { ...message, quiesce: false } : message);
+        this.#parts.standings.heard(replica, message);
         if (message.type === "appendReply" && item.held > 0 && this.#isFromOwnTerm(replica, message.term))
           desk.heldBy(message.from, item.held);
         // A group with waiters is awake, and an answer that changes nothing needs no turn.

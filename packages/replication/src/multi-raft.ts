@@ -13,6 +13,7 @@ import { isSound, Raft } from "raft-ts";
 import type { Configuration, ConfigurationChange, LogPosition, ProgressStatus } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
 import type { CatchUpCounts } from "./catch-up.ts";
+import { closeReplicas } from "./close-replicas.ts";
 import { EntryTraces } from "./entry-traces.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { LogMemory } from "./compact-longest.ts";
@@ -29,6 +30,7 @@ import type { PeerId, PeerItem } from "./peers.ts";
 import { multiRaftDefaults } from "./shard-options.ts";
 import type { GroupStatus, MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotBudget } from "./snapshot-stream.ts";
+import { Standings } from "./standings.ts";
 import { Ticker } from "./ticker.ts";
 import { Turns } from "./turns.ts";
 import { interruptible, taken } from "./waiters.ts";
@@ -36,6 +38,7 @@ import type { Applied, CallOptions, ProposeOptions } from "./waiters.ts";
 
 export class MultiRaft<Result> {
   readonly sent: CatchUpCounts = { backlogBytes: 0, copyBytes: 0, bytesByReplica: new Map() };
+  readonly standings: Standings = new Standings((act) => this.#changeAll(act));
   readonly #parts: MultiRaftParts<Result>;
   readonly #options: MultiRaftOptions;
   readonly #listener: MultiRaftListener;
@@ -93,7 +96,8 @@ export class MultiRaft<Result> {
       fail: (reason) => this.#fail(reason),
     });
     const wake = (replica: GroupReplica<Result>, isHeartbeat?: boolean): void => this.#wake(replica, isHeartbeat);
-    this.#inbox = new Inbox({ logger: parts.logger, traces: this.#traces, turns: this.#turns, ranks: this.#ranks, wake });
+    const shared = { ranks: this.#ranks, standings: this.standings, wake };
+    this.#inbox = new Inbox({ ...shared, logger: parts.logger, traces: this.#traces, turns: this.#turns });
     this.#lent = new LentGroups({ ...parts, take: (from, item) => this.#take(from, item) });
     this.#replicaParts = {
       driver: parts,
@@ -106,9 +110,8 @@ export class MultiRaft<Result> {
       sent: this.sent,
       payloadBudget: { usedBytes: 0, bytesMax: options.nodePayloadBytesMax },
       send: (group, replica, item) => this.#send(group, replica, item),
-      wake,
       fail: (reason) => this.#fail(reason),
-      ranks: this.#ranks,
+      ...shared,
     };
   }
 
@@ -342,6 +345,14 @@ export class MultiRaft<Result> {
     }
   }
 
+  #changeAll(act: (raft: Raft) => void): void {
+    this.#lent.recall();
+    for (const replica of this.#groups.values()) {
+      act(replica.raft);
+      if (replica.raft.hasReady) this.#wake(replica);
+    }
+  }
+
   /** A batch from a peer; in any order, any number of times. An item that is CORRUPT is dropped and logged. */
   receive(from: PeerId, batch: readonly PeerItem[]): void {
     if (this.#state !== "open") return;
@@ -477,15 +488,7 @@ export class MultiRaft<Result> {
     await this.#turns.close();
     this.#outbox.endWait();
     await this.#reclaim;
-    const problems: unknown[] = [];
-    const attempt = async (work: () => Promise<void>): Promise<void> => {
-      await work().catch((reason: unknown) => problems.push(reason));
-    };
-    const updates = [...this.#groups.values()].flatMap((replica) => replica.lastUpdate() ?? []);
-    const { log } = this.#parts;
-    // Commit indexes only: a start works without them, so a full drive is not waited for.
-    if (wasOpen && updates.length > 0 && log.broken === null && log.room === "enough") await attempt(() => log.append(updates));
-    for (const replica of [...this.#groups.values()].toReversed()) await attempt(() => replica.close(this.#closedError()));
+    const problems = await closeReplicas([...this.#groups.values()], wasOpen ? this.#parts.log : null, this.#closedError());
     this.#groups.clear();
     this.#awake.clear();
     this.#state = "closed";

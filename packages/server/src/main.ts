@@ -52,6 +52,7 @@ import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess } from "./process-limits.ts";
+import { DamageReport } from "./report-damage.ts";
 import { mustHaveMemory, resourceWarnings } from "./resource-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { openMemory } from "./server-memory.ts";
@@ -115,6 +116,7 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
+const noStateLeft = "no copy of the state is left";
 const ioCloseWaitMs = 3_000;
 /** Where io_uring is refused: three drives that hang leave threads for the others. */
 const ioThreads = { threadCount: 64, threadsPerDevice: 16 };
@@ -157,7 +159,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));
-  const store = await openState({ ...memory, clock: driveClock, keys, random, logger }, drives, (directory) => onStateFailed(directory));
+  const damage = new DamageReport({ clock, keys, logger, drives }, options.listen);
+  const store = await damage.of(openState({ ...memory, clock: driveClock, keys, random, logger }, drives, (path) => onStateFailed(path)));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
@@ -166,10 +169,10 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
   const parts = { ...machine, ...memory, time, loopWatch, ...openDirectReads(stack, machine, { ...options, ...memory, connectionsMax }) };
-  const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
+  const opening = Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
+  const node = await damage.of(opening, store);
   atStop("this node", () => node.close());
-  onStateFailed = (directory) =>
-    store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));
+  onStateFailed = (path) => (store.directories.length > 0 ? node.stateFailed(path) : onFailed(new CfsError("IO", noStateLeft)));
   await freeOldState();
   times.done("engineMs");
   const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));
@@ -196,9 +199,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
     Promise.allSettled([close(error)]).then(() => ended.reject(error), ended.reject);
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
-  const addresses = { address: rpc.address, httpAddress: http.address };
-  const stopped = (): Promise<void> => close().then(ended.resolve);
-  return { ...addresses, node: number, drives: node.drives, tokens, hasNewTier, ended: ended.promise, close: stopped };
+  const running = { address: rpc.address, httpAddress: http.address, node: number, drives: node.drives, tokens, hasNewTier };
+  return { ...running, ended: ended.promise, close: () => close().then(ended.resolve) };
 }
 
 async function openIo(

@@ -2,7 +2,7 @@
  * Opens what a node stands on, in order: its log, its drives, the links to other nodes, the
  * replicas, and the upkeep of the drives.
  */
-import { JournalMarks, PeerLinks } from "@cfs/cluster";
+import { doubtOwnLog, JournalMarks, PeerLinks } from "@cfs/cluster";
 import { CfsError, ownVersion } from "@cfs/core";
 import { logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
@@ -95,6 +95,7 @@ export async function openNodeBase(
     onFailed,
   );
   stack.defer(() => replicas.close());
+  await doubtOwnLog(replicas, log.log.copiesAtStart);
   await loadTierEarly(parts, replicas.machine(firstGroup).state);
   const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own }, onFailed);
   stack.defer(() => upkeep.close());

@@ -3,7 +3,7 @@
  * other nodes, and the service that comes and goes with the leadership.
  */
 import { adminService, maintenanceService } from "@cfs/api";
-import type { AdminService, Client } from "@cfs/api";
+import type { AdminService, Client, Reason } from "@cfs/api";
 import { withCheckedCallers } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, lostMajority, Members, Neighbours, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, NodeService, PeerLinks, Seeds, ServingCallsParts } from "@cfs/cluster";
@@ -18,6 +18,7 @@ import type { Address, Connection, Handlers, Route, StreamService, Transport } f
 import { decodeSettings } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
 import type { Health } from "./admin/health.ts";
+import { firstShardObstacle } from "./admin/obstacle-health.ts";
 import { nodesOf, ownCalls } from "./admin/own-calls.ts";
 import { ownHealth, withOwnVerdict } from "./admin/own-health.ts";
 import type { OwnFacts } from "./admin/own-health.ts";
@@ -26,6 +27,7 @@ import { withVisibleWaits } from "./admin/waits.ts";
 import { RestoreHost } from "./files/restore-host.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
+import { reportRisks } from "./insight/risk-events.ts";
 import type { MemberView } from "./member-check.ts";
 import { openNodeBase } from "./node-base.ts";
 import type { NodeBase, NodeHooks } from "./node-base.ts";
@@ -95,6 +97,7 @@ export class Node {
     this.#links = links;
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
+    reportRisks(replicas, parts, (event) => this.#insight.chronicle.record(event));
     this.notices = this.#openNotices();
     this.#sites = new SiteHost(this.#hostParts);
     this.#restores = new RestoreHost(this.#hostParts, () => this.#listen);
@@ -114,6 +117,7 @@ export class Node {
       drivesProgress: () => own.containers.progress ?? (upkeep.driveSet.silentMs === null ? null : 0),
       isReachable: (node) => this.#neighbours.isReachable(node),
       onExcluded: (node, why) => this.#neighbours.note(node, "checkup", why === null),
+      failed: () => this.#neighbours.failed,
       hasFailed: () => this.fatal !== null,
       random: parts.random,
       time: parts.time,
@@ -207,6 +211,7 @@ export class Node {
       figures: this.#log.figures,
       drives: () => this.#parts.drives.list,
       lostMajority: () => this.#lostMajority,
+      obstacle: () => this.#obstacle,
       coordinator: () => this.#serving.current?.admin?.status ?? null,
       sessions: () => this.#serving.current?.engine.sessions ?? null,
     });
@@ -297,6 +302,7 @@ export class Node {
       addressOf: (node) => this.#addressOf(node),
       isUp: (node) => this.#neighbours.isUp(node),
       problem: () => this.#serving.coordinator.problem,
+      obstacle: () => this.#obstacle,
       onBusy: (change) => void (this.#callCount += change),
       serving: () => this.#serving.current?.admin?.calls ?? null,
     };
@@ -310,6 +316,7 @@ export class Node {
       clock,
       logger,
       onShutdown,
+      failed: this.#neighbours.failed,
       heardAt: (node) => this.#links.heardAt(node),
     });
     return withOwnVerdict(callsOfNode(this.#callsParts, { ...own, ...this.#insight.ownCalls }), () => this.#ownFacts);
@@ -409,7 +416,11 @@ export class Node {
   }
 
   get #lostMajority(): string | null {
-    return lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node)) ?? this.#serving.lostMajority;
+    return lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node)) ?? this.#obstacle?.text ?? this.#serving.lostMajority;
+  }
+
+  get #obstacle(): Reason | null {
+    return firstShardObstacle(this.#replicas, this.#neighbours);
   }
 
   get #ownFacts(): OwnFacts {
@@ -417,7 +428,14 @@ export class Node {
     const drives = this.#upkeep.driveSet.list().map((drive) => ({ ...drive, disks: this.#upkeep.disks.registry.disksOf(drive) }));
     const own = { drives, stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
     const nodes: OwnFacts["nodes"] = () => nodesOf({ ...this.#view, replicas });
-    return { ...own, hasCoordinator: replicas.leader !== 0, self: replicas.self, lostMajority: this.#lostMajority, nodes };
+    return {
+      ...own,
+      hasCoordinator: replicas.leader !== 0,
+      self: replicas.self,
+      lostMajority: this.#lostMajority,
+      obstacle: this.#obstacle,
+      nodes,
+    };
   }
 
   /** `fatal`: why no program can work through this node now; null while one can. */

@@ -44,7 +44,7 @@ function fsckFindings({ problemsFound: badCount, problemsRepaired: repairedCount
 }
 
 /** Each node answers these for itself, also without a majority. The coordinator has the rest. */
-export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "busyTimes" | "nodeList" | "shutdown"> = {
+export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "busyTimes" | "nodeList" | "nodeFail" | "shutdown"> = {
   events: {
     role: "viewer",
     viewed: (reply) => ({ ...reply, events: reply.events.map(viewedEvent) }),
@@ -63,6 +63,7 @@ export const nodeCalls: Pick<AdminCalls, "events" | "figures" | "busyTimes" | "n
     timeoutMs: quickMs,
     audit: null,
   },
+  nodeFail: { role: "admin", timeoutMs: quickMs, audit: "fail node", event: ({ number }) => `ended the wait for server ${number}` },
   shutdown: {
     role: "admin",
     endsServer: true,

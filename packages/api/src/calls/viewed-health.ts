@@ -11,6 +11,7 @@ const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/
 
 /** These speak of servers, drives, mounts and amounts. */
 const plainKinds = words(`
+  voters-wait logs-contradict writes-at-risk
   domain-down time-jumped clock-wrong upgrade-held
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
   server-loses-packets

@@ -14,6 +14,7 @@ import { flag, parseAddress, type ServerAddress } from "../input/parse.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
+import { failCommand } from "./admin-node-fail.ts";
 import { shrinkCommand } from "./admin-node-shrink.ts";
 import { exitByHealth, newCommand } from "./command.ts";
 
@@ -128,5 +129,6 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
     .addCommand(drain)
     .addCommand(undrain)
     .addCommand(remove)
+    .addCommand(failCommand(ui))
     .addCommand(shrinkCommand(ui, ended));
 }

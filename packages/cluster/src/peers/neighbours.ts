@@ -14,6 +14,7 @@ import type { Members, Seeds } from "../members.ts";
 import { isEntered } from "../node-book.ts";
 import type { NodeCard } from "../node-book.ts";
 import { metadataNodes, metadataNodesMax } from "../replicas/replica-plan.ts";
+import { FailedNodes } from "./failed-nodes.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
@@ -38,6 +39,7 @@ const lookMs = 500;
 const looksPerMark = 4;
 
 export class Neighbours {
+  readonly failed: FailedNodes;
   readonly #parts: NeighboursParts;
   readonly #looks: Periodic;
   /** As the tables said last. */
@@ -58,7 +60,22 @@ export class Neighbours {
     const { links, replicas } = parts;
     this.#parts = parts;
     this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "looking at the table of nodes failed" }, () => this.#look());
+    this.failed = new FailedNodes({
+      isUp: (node) => this.isUp(node),
+      isCurrent: (node) => links.isCurrent(node),
+      downMs: (node) => this.downMs(node),
+      onChange: (failed) => {
+        replicas.driver.standings.setFailed(failed);
+        this.#reportFailed();
+      },
+      logger: parts.logger,
+    });
     links.events = {
+      onEarlierRelease: () => replicas.driver.standings.trust(),
+      onDamaged: (peer, why) => this.failed.declare(peer, why),
+      onFailedNodes: (from, nodes) => {
+        for (const node of nodes) if (!this.isUp(node)) this.failed.declare(node, `counts as failed on server ${from}`);
+      },
       isRemoved: (peer) => replicas.map?.nodes[peer - 1]?.state === "removed",
       onBatch: (from, batch) => replicas.driver.receive(from, batch),
       onLink: (peer, isUp) => this.note(peer, "stream", isUp),
@@ -86,6 +103,7 @@ export class Neighbours {
       this.#downSinceMs.set(peer, this.#parts.clock.monotonicMs());
       this.#parts.onDown(peer, whyBySource[source]);
     }
+    this.failed.look([]);
     if (isUp || peer !== replicas.leader) return;
     const costOf = (node: number): number => Number(replicas.inMaintenance.includes(node));
     const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => costOf(one) - costOf(other) || one - other);
@@ -111,9 +129,20 @@ export class Neighbours {
 
   async #look(): Promise<void> {
     this.#connect();
-    if (++this.#lookCount % looksPerMark === 0) this.#parts.links.reportMark(() => this.#witnesses());
+    this.failed.look(this.#downSinceMs.keys());
+    if (++this.#lookCount % looksPerMark === 0) {
+      this.#parts.links.reportMark(() => this.#witnesses());
+      this.#reportFailed();
+    }
     await this.#enter();
     await this.#openMembers();
+  }
+
+  /** A removed node is down for ever, and matters only while it still has a vote. */
+  #reportFailed(): void {
+    const { links, replicas } = this.#parts;
+    const isMember = (node: PeerId): boolean => replicas.map?.nodes[node - 1]?.state !== "removed" || replicas.voters.includes(node);
+    if ([...this.failed.all].some(isMember)) links.reportFailed(this.failed.all, this.#witnesses());
   }
 
   get #isLarge(): boolean {

@@ -2,20 +2,21 @@
  * One stream to each other node, for what the Raft groups of this node say to theirs.
  *
  * Raft expects that messages are lost, and sends again what matters. So nothing waits here: what a
- * node does not take in time is dropped. A stream that breaks is opened again, with longer and
- * longer pauses.
+ * node does not take in time is dropped.
  */
-import { BackOff, CfsError } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { rulesWithHold } from "@cfs/namespace";
+import { rulesWithHold, rulesWithUnsureVoters } from "@cfs/namespace";
 import type { AppendsLink, NativeAppends } from "@cfs/native";
-import { decodePeerBatch } from "@cfs/replication";
+import { decodePeerBatch, isAboutForgetting } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
-import { addressOf } from "@cfs/rpc";
-import type { Connection, Frame, PayloadPool, Transport } from "@cfs/rpc";
+import type { Connection, PayloadPool, Transport } from "@cfs/rpc";
+import { decodeFailedNodes, encodeFailedNodes, isFailedNodesFrame } from "./failed-nodes-format.ts";
+import { damageRefusal } from "./failed-nodes.ts";
 import { isMarkFrame } from "./journal-mark-format.ts";
 import type { JournalMarks } from "./journal-marks.ts";
 import { framesOf } from "./peer-frames.ts";
+import { PeerLink } from "./peer-link.ts";
 import { decodePeerHello, decodePeerWelcome, encodePeerHello, encodePeerWelcome, impliedRelease } from "./peer-hello-format.ts";
 import { refusalOfPeer } from "../earlier-servers.ts";
 import type { PeerHello, PeerWelcome } from "./peer-hello-format.ts";
@@ -41,16 +42,18 @@ export interface PeerEvents {
   onLink(peer: PeerId, isUp: boolean): void;
   /** Nothing counts that such a node says on a new stream. */
   isRemoved?(peer: PeerId): boolean;
+  /** A node has connected whose release knows no unsure voters. */
+  onEarlierRelease?(): void;
+  /** Its drives are damaged or old. `why` continues "server 2 …". */
+  onDamaged?(peer: PeerId, why: string): void;
+  /** The sender counts these nodes as failed. */
+  onFailedNodes?(from: PeerId, nodes: readonly PeerId[]): void;
 }
 
-/** What waits for a node that is slow or away; more is dropped. */
-const queuedBytesMax = 32 << 20;
-const connectTimeoutMs = 2_000;
 /** No node has this number. */
 const ignored: PeerId = -1;
-const pauseMinMs = 50;
-const pauseMaxMs = 1_000;
-const deadPauseMs = 10_000;
+
+const isForAnyRelease = (item: PeerItem): boolean => item.type !== "raft" || !isAboutForgetting(item.message);
 
 export class PeerLinks implements Peers {
   readonly #parts: PeerLinksParts;
@@ -92,7 +95,10 @@ export class PeerLinks implements Peers {
     const greeting = (): Uint8Array[] => [encodePeerHello(this.#self()), this.#parts.marks.frameFor(peer)];
     const onLink = (isUp: boolean): void => this.events.onLink(peer, isUp && !this.isDisplaced(peer));
     const onAnswer = (bytes: Uint8Array, isFirst: boolean): void => this.#answered(peer, link, bytes, isFirst);
-    const link = new PeerLink(this.#parts, { address, greeting, onAnswer }, onLink);
+    const onRefused = ({ text }: CfsError): void => {
+      if (text.includes(damageRefusal(peer).text)) this.events.onDamaged?.(peer, "has found damage");
+    };
+    const link = new PeerLink(this.#parts, { address, greeting, onAnswer, onLink, onRefused });
     this.#links.set(peer, link);
     this.#findDisplaced();
   }
@@ -202,7 +208,25 @@ export class PeerLinks implements Peers {
   }
 
   send(to: PeerId, batch: readonly PeerItem[]): void {
-    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(batch));
+    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(this.#readable(to, batch)));
+  }
+
+  /** An earlier release would close the stream. Until its hello has come, any node may be one. */
+  #readable(to: PeerId, batch: readonly PeerItem[]): readonly PeerItem[] {
+    if (batch.every(isForAnyRelease) || this.rulesVersionOf(to) >= rulesWithUnsureVoters) return batch;
+    return batch.filter(isForAnyRelease);
+  }
+
+  reportFailed(nodes: ReadonlySet<PeerId>, receivers: Iterable<PeerId>): void {
+    for (const peer of receivers) {
+      if (this.rulesVersionOf(peer) >= rulesWithUnsureVoters)
+        this.#links.get(peer)?.send(() => [{ head: encodeFailedNodes(nodes), payload: [] }]);
+    }
+  }
+
+  /** Its last marks have shown that it does not run on old drives. */
+  isCurrent(peer: PeerId): boolean {
+    return this.#current.has(peer);
   }
 
   /** Reports how far the journal is, if it has grown. Default: to all nodes. */
@@ -228,7 +252,9 @@ export class PeerLinks implements Peers {
           if (this.#isClosed || from === ignored) continue;
           if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
           else if (isMarkFrame(bytes)) isCurrent = this.#marked(from, bytes, tap);
-          else if (isCurrent && !marks.areDrivesOld) this.events.onBatch(from, decodePeerBatch(bytes));
+          else if (!isCurrent || marks.areDrivesOld) continue;
+          else if (isFailedNodesFrame(bytes)) this.events.onFailedNodes?.(from, decodeFailedNodes(bytes));
+          else this.events.onBatch(from, decodePeerBatch(bytes));
         }
       } catch (reason) {
         const error = CfsError.from(reason);
@@ -259,6 +285,7 @@ export class PeerLinks implements Peers {
     const isCurrent = marks.take(from, frame);
     if (isCurrent) this.#current.add(from);
     else this.#current.delete(from);
+    if (!isCurrent) this.events.onDamaged?.(from, "has lost writes");
     tap?.trust(isCurrent ? from : 0);
     if (marks.areDrivesOld) appends?.close();
     return isCurrent;
@@ -277,6 +304,7 @@ export class PeerLinks implements Peers {
       this.onOutdated(refusal);
       return ignored;
     }
+    if (hello.rulesVersion < rulesWithUnsureVoters) this.events.onEarlierRelease?.();
     this.#incoming.set(connection, hello);
     this.#welcome(connection);
     this.connect(number, address);
@@ -306,124 +334,5 @@ export class PeerLinks implements Peers {
     this.appends?.close();
     await Promise.all([...this.#links.values()].map((link) => link.close()));
     await Promise.all([...this.#incoming.keys()].map((connection) => connection.close()));
-  }
-}
-
-/** The stream to one node. */
-class PeerLink {
-  readonly address: string;
-  readonly #parts: PeerLinksParts;
-  readonly #greeting: () => Uint8Array[];
-  readonly #onAnswer: (bytes: Uint8Array, isFirst: boolean) => void;
-  readonly #onLink: (isUp: boolean) => void;
-  readonly #stop: AbortController = new AbortController();
-  readonly #running: Promise<void>;
-  /** Takes what is sent. */
-  #connection: Connection | null = null;
-  #open: Connection | null = null;
-  #endPause: () => void = () => undefined;
-  isDead = false;
-  /** By the welcome on the open stream. The next process at this address may have other flags. */
-  allowsUpgrade = false;
-
-  constructor(
-    parts: PeerLinksParts,
-    {
-      address,
-      greeting,
-      onAnswer,
-    }: { address: string; greeting: () => Uint8Array[]; onAnswer: (bytes: Uint8Array, isFirst: boolean) => void },
-    onLink: (isUp: boolean) => void,
-  ) {
-    this.address = address;
-    this.#parts = parts;
-    this.#greeting = greeting;
-    this.#onAnswer = onAnswer;
-    this.#onLink = onLink;
-    this.#running = this.#run();
-  }
-
-  get isOpen(): boolean {
-    return this.#open !== null;
-  }
-
-  send(frames: () => readonly Frame[]): void {
-    const connection = this.#connection;
-    if (connection === null || connection.queuedBytes > queuedBytesMax) return;
-    try {
-      for (const frame of frames()) connection.send(frame);
-      connection.flush();
-    } catch (reason) {
-      // The stream is about to close. What was for the node is lost, as on any other way.
-      if (!(reason instanceof CfsError)) throw reason;
-      this.#connection = null;
-    }
-  }
-
-  /** The node has just connected to this one, so it runs again. */
-  retryNow(): void {
-    this.#endPause();
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stop;
-    const pauses = new BackOff(pauseMinMs, pauseMaxMs);
-    let isTold = false;
-    while (!signal.aborted) {
-      try {
-        const connection = await this.#parts.transport.connect(addressOf(this.address), {
-          timeoutMs: connectTimeoutMs,
-          service: "Raft",
-          signal,
-        });
-        pauses.reset();
-        isTold = false;
-        await this.#use(connection);
-      } catch (reason) {
-        if (signal.aborted) return;
-        if (!isTold) this.#parts.logger.info("a node cannot be reached", { address: this.address, reason: CfsError.from(reason).message });
-        isTold = true;
-      }
-      if (signal.aborted) return;
-      this.#onLink(false);
-      await this.#pause(this.isDead ? deadPauseMs : pauses.next());
-    }
-  }
-
-  /** Resolves when the connection has ended. */
-  async #use(connection: Connection): Promise<void> {
-    const closed = new Promise<void>((resolve) => {
-      connection.onClosed = () => resolve();
-    });
-    let count = 0;
-    connection.onFrames = (frames) => {
-      for (const { head } of frames) this.#onAnswer(head, count++ === 0);
-    };
-    for (const head of this.#greeting()) connection.send({ head, payload: [] });
-    this.#connection = connection;
-    this.#open = connection;
-    this.#onLink(true);
-    await closed;
-    this.#connection = null;
-    this.#open = null;
-    this.allowsUpgrade = false;
-  }
-
-  #pause(pauseMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#parts.clock.after(pauseMs, resolve);
-      this.#endPause = () => {
-        cancel();
-        resolve();
-      };
-      if (this.#stop.signal.aborted) this.#endPause();
-    });
-  }
-
-  async close(): Promise<void> {
-    this.#stop.abort(new CfsError("INTERRUPTED", "the stream to a node is closed"));
-    this.#endPause();
-    await this.#open?.close();
-    await this.#running;
   }
 }

@@ -2,7 +2,8 @@
  * Finds the voters that are behind in any shard that this node leads. A shard would wait for such a
  * voter if another one stopped.
  *
- * Invariant: a voter that has just come back is behind until it has all that was committed before.
+ * Invariant: a voter that has just come back is behind until it has all that was committed before,
+ * and while it is unsure.
  */
 import { progressOf, stretchOf } from "@cfs/core";
 import type { Clock, Progress } from "@cfs/core";
@@ -67,7 +68,9 @@ export class LagWatch {
         [commits.due, commits.next, commits.nextSinceMs] = [commits.next, commit, nowMs];
       commits.last = commit;
       const voters = [...configuration.voters, ...configuration.votersOutgoing].filter((node) => up.includes(node));
-      const late = progress.filter(({ node, state, match }) => voters.includes(node) && (state === "snapshot" || match < commits.due));
+      const late = progress.filter(
+        (one) => voters.includes(one.node) && (one.state === "snapshot" || one.match < commits.due || one.isUnsure === true),
+      );
       for (const one of late) behind.set(one.node, (behind.get(one.node) ?? 0) + replicas.driver.lackingBytes(group, one));
       if (late.length > 0) open.push(group);
     }

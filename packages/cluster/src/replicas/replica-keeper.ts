@@ -90,7 +90,7 @@ export class ReplicaKeeper {
     this.#lagging = this.#lags.look(beat.up);
     const basis = basisOf(map.mapEpoch, beat);
     if (this.#lookCount++ % verdictStride === 0) this.#verdicts = this.#parts.groups.map((group) => this.#outvotedIn(group)).join(";");
-    const facts = `${basis}/${map.rulesVersion}/${this.#verdicts}`;
+    const facts = `${basis}/${map.rulesVersion}/${this.#verdicts}/${this.#parts.replicas.driver.standings.restartCount}`;
     if (facts !== this.#settledFor) this.#settledFor = (await this.#move(map, beat, basis)) ? facts : "";
     await this.#packExposed();
   }
@@ -160,7 +160,8 @@ export class ReplicaKeeper {
 
   #caughtUp({ id, progress, commit }: GroupStatus): readonly number[] {
     const near = progress.filter(
-      ({ node, state, match }) => this.#isUp(node) && state === "replicate" && commit - match <= entriesBehindMax,
+      ({ node, state, match, isUnsure }) =>
+        this.#isUp(node) && state === "replicate" && commit - match <= entriesBehindMax && isUnsure !== true,
     );
     return [id, ...near.map(({ node }) => node)];
   }
@@ -200,10 +201,17 @@ export class ReplicaKeeper {
     }
   }
 
-  /** More voters promise more copies, so every change exposes the payloads from before it. */
+  /**
+   * More voters promise more copies, so every change exposes the payloads from before it. So does
+   * the start of an unsure voter: it gets the entries back that it has lost, but not their
+   * payloads.
+   */
   #noteHolders(group: GroupId): LogPosition {
-    const status = this.#parts.replicas.driver.status(group);
-    const text = [votersOf(status).filter(this.#isUp), votersOf(status), status.configuration.learners].join("/");
+    const { driver } = this.#parts.replicas;
+    const status = driver.status(group);
+    const text = [votersOf(status).filter(this.#isUp), votersOf(status), status.configuration.learners, driver.standings.restartCount].join(
+      "/",
+    );
     const known = this.#holders.get(group);
     if (known?.text === text) return known.since;
     // The last entry of a leader is of its own term, and the epoch ends with that term.

@@ -9,7 +9,7 @@ import type { Clock, Logger, Patience, Random } from "@cfs/core";
 import { rulesWithCatchUp } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { changedBytesMax, ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
-import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
+import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, MultiRaftParts, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { beginSuccession, leaseTicks } from "./succession.ts";
 import { TakeOver } from "./take-over.ts";
@@ -30,6 +30,7 @@ export interface ReplicasParts extends Pick<Clock, "patience"> {
   readonly schedule?: (run: () => void) => void;
   /** Default: standardRules. Tests plant bugs here. */
   readonly rules?: DriverRules;
+  readonly makeRaft?: MultiRaftParts<Outcome>["makeRaft"] | undefined;
   /** The simulator watches each state from its beginning. */
   readonly onMachine?: (group: GroupId, machine: NamespaceMachine) => void;
 }
@@ -345,7 +346,7 @@ export class Replicas {
 }
 
 function openDriver(
-  { log, kv, clock, patience, random, logger, peers, schedule, rules, onMachine }: ReplicasParts,
+  { log, kv, clock, patience, random, logger, peers, schedule, rules, makeRaft, onMachine }: ReplicasParts,
   { self = 1, caches, compactBytes }: ReplicasOptions,
   machines: Map<GroupId, NamespaceMachine>,
   events: MultiRaftListener,
@@ -374,6 +375,7 @@ function openDriver(
       schedule: schedule ?? ((run) => void setImmediate(run)),
       scheduleNow: schedule ?? queueMicrotask,
       ...(rules === undefined ? {} : { rules }),
+      ...(makeRaft && { makeRaft }),
     },
     {
       compactBytes,

@@ -7,6 +7,7 @@ import type { Clock, Logger } from "@cfs/core";
 import { findDarkPaths } from "@cfs/engine";
 import type { DarkPaths, Ports, Team } from "@cfs/engine";
 import type { DarkDetails } from "./details.ts";
+import { obstacleReason } from "./obstacle-health.ts";
 import { reason } from "./reasons.ts";
 
 export interface DarkStatusParts {
@@ -61,9 +62,14 @@ export class DarkStatus {
     const hasMore = !isComplete || paths.length > named.length;
     const where = named.length === 0 ? "their directories" : `${named.join(", ")}${hasMore ? " and others" : ""}`;
     const text = `${shards.length} of ${this.#parts.engine.shards.count} shards lack a majority, so programs wait in ${where}`;
+    const { obstacle, untilMs = 0 } = this.#parts.keeper.dark;
     return [
+      ...(obstacle === undefined ? [] : [obstacleReason("some shards", obstacle, () => untilMs - this.#parts.clock.monotonicMs())]),
       reason("shards-dark", text, {
-        advice: `start the servers ${servers.join(", ")}, or repair the network; the rest goes on; if they are lost for good, see docs/operating/disasters.md`,
+        advice:
+          servers.length === 0
+            ? "the rest goes on"
+            : `start the servers ${servers.join(", ")}, or repair the network; the rest goes on; if they are lost for good, see docs/operating/disasters.md`,
       }),
     ];
   }

@@ -86,7 +86,7 @@ function survivedBy(parts: FileInfoParts, layout: FileLayout, metadata: Toleranc
   return layout.bytes.unreadableBytes > 0 ? unreadable : limits.reduce((one, other) => lowerOf(one, other), metadata);
 }
 
-function lonePayload(parts: FileInfoParts): Tolerance {
+export function lonePayload(parts: CopyParts): Tolerance {
   const copies = parts.reports.nodes.map((node) => copiesOf(parts, node));
   return { drives: Math.max(0, Math.min(...copies) - 1), nodes: 0, domains: 0 };
 }

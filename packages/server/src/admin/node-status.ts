@@ -21,7 +21,7 @@ import { collectorReasons, drivesWithDisks } from "./disk-health.ts";
 import type { DiskParts } from "./disk-health.ts";
 import { encryptionOf } from "./encryption-calls.ts";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
-import { drivesSurvived } from "./file-info.ts";
+import { drivesSurvived, lonePayload } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { memoryDetails } from "./memory-details.ts";
@@ -360,13 +360,12 @@ export class NodeStatus {
     const isAlone = engine.table.nodes.filter(({ state }) => state !== "removed").length === 1;
     const exposedLogBytes = !isAlone && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 || !nodes.areVotersKnown ? { nodes: 0, domains: 0 } : nodes.spareVoters;
-    // In other clusters the figure is that of the fragments, and the servers have their own.
-    const countsCopies = isAlone || data.drives > 2 || census.planner.targets.classes.length > 1;
+    const drives = Math.min(drivesSurvived(this.#parts, data), exposedLogBytes > 0 ? lonePayload(this.#parts).drives : Infinity);
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
     const isOneHost = present.length > 1 && hostCountOf(present) === 1 && domainLabelOf(engine) === null;
     return {
       isCurrent,
-      drives: Math.max(0, countsCopies ? drivesSurvived(this.#parts, data) : data.drives),
+      drives: Math.max(0, drives),
       nodes: Math.max(0, Math.min(data.nodes, log.nodes)),
       domains: isOneHost ? 0 : Math.max(0, Math.min(data.domains, log.domains)),
       domainLabel: isOneHost ? "host" : domainLabelOf(engine),

@@ -1,7 +1,7 @@
 /** What each node answers for itself, whether it serves or not. */
 import type { Node, NodeRole } from "@cfs/api";
-import type { Beat, OwnCalls } from "@cfs/cluster";
-import { ownVersion } from "@cfs/core";
+import type { Beat, FailedNodes, OwnCalls } from "@cfs/cluster";
+import { CfsError, ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
@@ -54,7 +54,9 @@ export function nodesOf({ replicas, isUp, shares, releaseOf }: Pick<OwnCallsPart
     }));
 }
 
-export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figures" | "busyTimes"> {
+export function ownCalls(
+  parts: OwnCallsParts & { readonly failed: Pick<FailedNodes, "declare"> },
+): Omit<OwnCalls, "events" | "figures" | "busyTimes"> {
   const { clock, logger, onShutdown } = parts;
   return {
     nodeList: async () => ({
@@ -64,6 +66,17 @@ export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figur
       heardAddresses: (parts.replicas.map?.nodes ?? []).map(({ number }) => parts.heardAt?.(number) ?? ""),
       removedIds: (parts.replicas.map?.nodes ?? []).flatMap(({ id, state }) => (state === "removed" ? id : [])),
     }),
+    nodeFail: async ({ number }) => {
+      const node = nodesOf(parts).find((one) => one.number === number);
+      if (node === undefined)
+        throw new CfsError("NOT_FOUND", `there is no server ${number}`, { details: { next: "see: cfs admin node list" } });
+      if (node.state === "NODE_UP")
+        throw new CfsError("INVALID", `server ${number} is up, so nobody waits for it`, {
+          details: { next: "if it hangs, stop it first" },
+        });
+      parts.failed.declare(number, "was given up by an administrator");
+      return {};
+    },
     shutdown: async ({ graceMs }, { peer }) => {
       logger.info("stopping, as an admin command has asked", { peer, graceMs });
       clock.after(Math.max(graceMs, shutdownDelayMs), onShutdown);

@@ -17,6 +17,8 @@ export interface OwnFacts {
   readonly self: number;
   /** Says who is missing; null while there is a majority. */
   readonly lostMajority: string | null;
+  /** Why the first shard does not work although a majority runs; `lostMajority` has its text. */
+  readonly obstacle?: Reason | null;
   readonly hasCoordinator: boolean;
   readonly nodes: () => readonly Pick<Node, "number" | "address" | "state">[];
   readonly drives: HealthFacts["drives"];
@@ -35,7 +37,7 @@ export function noMajority(lost: string): Reason {
 }
 
 /** For a node that does not coordinate, or has lost its majority. */
-export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, stoppedWorkers, fatal }: OwnFacts): Health {
+export function ownHealth({ self, lostMajority, obstacle, hasCoordinator, nodes, drives, stoppedWorkers, fatal }: OwnFacts): Health {
   const own = [...driveReasons(drives), ...diskReasons(drives), ...workerReasons(stoppedWorkers.map((name) => ({ node: self, name })))];
   if (fatal !== null) own.unshift(reason("server-stopped", `this server has stopped: ${fatal}`));
   if (lostMajority === null && hasCoordinator) return healthOf(own);
@@ -48,7 +50,7 @@ export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, s
   const advice = "see: cfs admin node list";
   const first =
     lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
-  return healthOf(withCauses([first, ...down, ...own], { self, drives, servers: [], voters: [] }));
+  return healthOf(withCauses([obstacle ?? first, ...down, ...own], { self, drives, servers: [], voters: [] }));
 }
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;

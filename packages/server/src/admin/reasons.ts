@@ -32,6 +32,7 @@ export interface Sight {
 
 // prettier-ignore
 export type ReasonCode =
+  | "voters-wait" | "logs-contradict"
   | "no-majority" | "shards-dark" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "server-loses-packets"
@@ -120,6 +121,8 @@ const redundancy = "drives.md#redundancy";
 const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-majority": { level: "critical", page: down, command: nodes, story: { ...lasting("server % reaches a majority again"), holdMs: 2_000 } },
   "shards-dark": { level: "critical", page: "servers.md#some-directories-wait", command: nodes, story: sudden("all shards work again") },
+  "voters-wait": { level: "critical", page: "servers.md#after-a-power-cut", command: nodes, story: sudden("no shard waits for a server that is away any more") },
+  "logs-contradict": { level: "critical", page: "disasters.md#journals-contradict-each-other", command: nodes, story: sudden("no journals contradict each other any more") },
   "server-stopped": { level: "critical", page: down, command: "cfs doctor" },
   "drives-silent": { level: "critical", page: fails, command: "dmesg", story: sudden("the drives answer again") },
   "data-unreadable": { level: "critical", page: fails, command: drives, story: { ...lasting("all file data can be read again"), holdMs: 2_000 } },

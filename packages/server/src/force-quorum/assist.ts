@@ -2,16 +2,14 @@
  * `cfs repair --force-quorum --assist`: offers the replicas of this survivor to the one that leads
  * the repair, and carries out its order. Until that order nothing changes.
  */
-import { X509Certificate } from "node:crypto";
 import { CfsError, Serial } from "@cfs/core";
 import { payloadPool } from "@cfs/drives";
 import { RpcServer, serveUnary } from "@cfs/rpc";
-import type { Address, ServerSecurity } from "@cfs/rpc";
-import { judgeCertificate } from "@cfs/trust";
+import type { Address } from "@cfs/rpc";
 import { checkMachine, withSafeAddress } from "../main.ts";
 import type { ServerOptions } from "../main.ts";
+import { onlyNodes } from "../trust/only-nodes.ts";
 import { OwnSurvivor } from "./own-survivor.ts";
-import type { Inventory } from "./own-survivor.ts";
 import { replaceMetadata } from "./replace.ts";
 import { survivorService } from "./survivor-calls.ts";
 import type { Order, Survivor } from "./survivor-calls.ts";
@@ -24,30 +22,6 @@ export interface AssistEvents {
 
 /** For the answer to reach the leader. */
 const lingerMs = 1_000;
-
-/** Only servers of the cluster come in. Mounts hear what a stopped server would tell them. */
-function onlyNodes({ secrets }: OwnSurvivor, { revokedIds }: Inventory): ServerSecurity | null {
-  if (secrets === null) return null;
-  const authorities = secrets.authorities.map((text) => new X509Certificate(text));
-  const refusal = (certificate: X509Certificate | null, path: string): CfsError | null => {
-    if (certificate === null || Object.values(survivorService).every((method) => method.path !== path))
-      return new CfsError("UNREACHABLE", "this server is being repaired");
-    try {
-      const { identity } = judgeCertificate(certificate, { clusterId: secrets.clusterId, authorities, actsAs: "node" });
-      if (identity.role !== "node" || revokedIds.has(identity.id))
-        return new CfsError("KEY_REVOKED", "the caller is no server of this cluster any more");
-      // Without a majority nobody could renew, so the dates say nothing.
-      return null;
-    } catch (reason) {
-      return CfsError.from(reason);
-    }
-  };
-  return {
-    credentials: secrets,
-    failed: () => undefined,
-    meet: (certificate) => ({ identity: null, refusal: (path) => refusal(certificate, path), farewell: () => null }),
-  };
-}
 
 export async function assist(
   asked: ServerOptions,
@@ -79,7 +53,10 @@ export async function assist(
     greet: async () => ({ ...inventory.greeting, isBound: taken !== null }),
     obey: (order) => turns.run(() => obey(order)),
   });
-  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security: onlyNodes(own, inventory) }, server.listen, {
+  const isOpen = (path: string): boolean => Object.values(survivorService).some((method) => method.path === path);
+  const closed = new CfsError("UNREACHABLE", "this server is being repaired");
+  const security = onlyNodes(own.secrets, { isOpen, closed, revokedIds: inventory.revokedIds });
+  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security }, server.listen, {
     routes,
     onConnection: (connection) => void connection.close().catch(() => undefined),
   });

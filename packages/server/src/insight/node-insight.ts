@@ -26,6 +26,8 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   readonly lostMajority: () => string | null;
+  /** What `lostMajority` means, if a majority runs. */
+  readonly obstacle?: () => Reason | null;
   readonly figures: Port<"figures">;
   readonly loopWatch: Pick<LoopWatch, "onBlocked">;
   /** Null while this node does not serve. */
@@ -112,7 +114,11 @@ export class NodeInsight {
     const { lostMajority, replicas } = this.#parts;
     const lost = lostMajority();
     if (lost === null) return null;
-    return { ...noMajority(lost), subject: String(replicas.self), text: `server ${replicas.self} cannot serve: ${lost}` };
+    return {
+      ...(this.#parts.obstacle?.() ?? noMajority(lost)),
+      subject: String(replicas.self),
+      text: `server ${replicas.self} cannot serve: ${lost}`,
+    };
   }
 
   #sums(): TrafficSums {
