@@ -31,9 +31,9 @@ const dataTests = [
   "packages/storage/src/kv/{mirrored-kv-kill,mirrored-kv-faults.prop,value-files}.test.ts",
   "packages/replication/src/group-log/group-log-{damage,crash.prop,faults.prop,reuse.prop}.test.ts",
   "packages/testkit/src/{sim/regressions,shard/batch-crashes}.test.ts",
-  "packages/testkit/src/sim/together/*.test.ts",
+  "packages/testkit/src/sim/{together,power}/*.test.ts",
   "test/crash/{answered,crash,damaged-drives}.test.ts",
-  "test/cluster/synced-writes.test.ts",
+  "test/cluster/{synced-writes,power-cut}.test.ts",
 ];
 const isSystemTest = (pattern: string): boolean => pattern.startsWith("test/");
 const dataUnitTests = dataTests.filter((pattern) => !isSystemTest(pattern));

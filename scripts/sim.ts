@@ -39,6 +39,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   services: 10,
   cache: 4,
   years: 2,
+  power: 20,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
@@ -61,6 +62,9 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "mount keepLeasesOfTheDead": 6,
   "mount keepLocksOfTheDead": 9,
   "mount reviveTakenLocks": 53,
+  "power keepTheMatchOfWhoForgot": 61,
+  "power onlyALoneCopyIsUnsure": 2,
+  "power waitForEver": 28,
   "raft changeBeforeTheTermHasCommitted": 18,
   "raft countLearners": 29,
   "raft forgetTheJointQuorum": 29,

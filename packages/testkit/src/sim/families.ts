@@ -6,6 +6,7 @@ import { darkFamily } from "./dark/dark-family.ts";
 import { failOverFamily } from "./dark/fail-over-family.ts";
 import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
+import { powerFamily } from "./power/power-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { servicesFamily } from "./services/services-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
@@ -37,6 +38,7 @@ export const families: readonly Family[] = [
   servicesFamily,
   cacheFamily,
   yearsFamily,
+  powerFamily,
 ];
 
 export function familyOf(name: string): Family {

@@ -2,8 +2,9 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
+import type { Neighbours } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
-import type { Holders, SegmentWork, Shards } from "@cfs/engine";
+import type { Holders, Replicas, ReplicasParts, SegmentWork, Shards } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
 import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
@@ -27,6 +28,11 @@ export interface CachingMount {
 export interface MountRules {
   /** Of the driver of the shards; null: its standard rules. */
   readonly driver: DriverRules | null;
+  readonly makeRaft?: ReplicasParts["makeRaft"];
+  /** Decides at each start whether a server is unsure. Default: it never is. */
+  readonly doubt?: (replicas: Replicas, copyCount: number) => Promise<void>;
+  /** Those of each life of a server. */
+  readonly neighbours?: (neighbours: Neighbours) => void;
   /** The state machine of each replica. */
   readonly machine: (machine: NamespaceMachine) => void;
   /** The shard of each life of the server. */

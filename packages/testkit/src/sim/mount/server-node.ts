@@ -83,12 +83,15 @@ export class ServerNode {
   seeds: readonly string[] = [];
   serving: Serving<SimService> | null = null;
   replicas: Replicas | null = null;
+  neighbours: Neighbours | null = null;
   time: ClusterTime | null = null;
   /** What its drive reports, unless the plan gives it a size. */
   freeBytes: number = endlessDriveBytes;
   /** It takes so much longer to serve under each roster. */
   openDelayUs = 0;
   onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
+  /** It runs, and cannot go on. */
+  onFailed: (reason: CfsError) => void = (reason) => this.#parts.sim.fail(reason.cause ?? reason);
   #own: OwnDrives | null = null;
   #links: PeerLinks | null = null;
   #rebuilder: Rebuilder | null = null;
@@ -168,16 +171,16 @@ export class ServerNode {
     const { drives, measure } = await this.#dataDrives(io, first);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
-    const copies = { drives: plan.isLogMirrored === true ? drives : first.drives };
+    const copies = { drives: plan.isLogMirrored === true ? drives : first.drives, clusterId, nodeId: id };
     const groupLog = await FileGroupLog.open(
       { io, crc32c, clock, random, logger },
-      { ...copies, clusterId, nodeId: id, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
+      { ...copies, ...sizes, backlogBytesMax: drawBacklogBytes(this.#parts.random) },
     );
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: (to: Address) => wires.connect(process, this.#numberAt(formatAddress(to)), "Raft") };
     const store = this.store.open(process);
     time.open(store);
-    const onFailed = (reason: CfsError): void => sim.fail(reason.cause ?? reason);
+    const onFailed = (reason: CfsError): void => this.onFailed(reason);
     const marks = await JournalMarks.open({ log: groupLog, store, clock, random: random.fork("marks"), logger, onFailed }, { nodeId: id });
     const links = new PeerLinks({ transport, pool: { release: () => undefined }, marks, clock, logger }, () => ({
       clusterId,
@@ -187,13 +190,18 @@ export class ServerNode {
     }));
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));
     if (this.bays.list.length > 0) this.bays.countNothingAhead(own);
-    const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
+    const driving = {
+      schedule: (run: () => void) => process.after(0, run),
+      makeRaft: rules.makeRaft,
+      ...(rules.driver === null ? {} : { rules: rules.driver }),
+    };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
       { log: groupLog, kv: store, clock: machineClock, patience: clock.patience, random, logger, peers: links, onMachine, ...driving },
       { self, shardCount: plan.placement.shardCount, caches: { ...caches, runsMax: plan.runsMax }, compactBytes: plan.compactBytes },
       onFailed,
     );
+    if (rules.doubt !== undefined) await rules.doubt(replicas, groupLog.copiesAtStart);
     [this.replicas, this.#own] = [replicas, own];
     const parts: NodeParts = {
       budget: smallBudget,
@@ -215,12 +223,12 @@ export class ServerNode {
       self,
       sumAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.sum(request)),
     });
-    const serving = await this.#takePart(parts, links, time);
-    this.#findOthers(parts, links);
-    this.#listen(parts, own, links, serving);
+    this.#listen(parts, own, links, await this.#takePart(parts, links, time));
   }
 
-  #listen({ io, clock, logger }: NodeParts, own: OwnDrives, links: PeerLinks, serving: Serving<SimService>): void {
+  #listen(parts: NodeParts, own: OwnDrives, links: PeerLinks, serving: Serving<SimService>): void {
+    const { io, clock, logger } = parts;
+    this.#findOthers(parts, links);
     const blocks = new BlockService({
       containers: own.containers,
       inbox: own.inbox,
@@ -287,6 +295,8 @@ export class ServerNode {
       onDown: (node) => serving.nodeDown(node),
       onAddresses: (addresses) => serving.setServers(addresses),
     });
+    this.neighbours = neighbours;
+    this.#parts.rules.neighbours?.(neighbours);
     const downMs = (node: number): number => neighbours.downMs(node);
     const serving: Serving<SimService> = new Serving({
       ...parts,
@@ -297,6 +307,7 @@ export class ServerNode {
       isScattered: plan.placement.isScattered,
       onRoster: (roster) => parts.own.containers.fences.follow(roster),
       isUp: (node) => neighbours.isUp(node),
+      failed: () => neighbours.failed,
       isReachable: (node) => neighbours.isReachable(node),
       onExcluded: (node, why) => neighbours.note(node, "checkup", why === null),
       drivesProgress: () => parts.own.containers.progress,

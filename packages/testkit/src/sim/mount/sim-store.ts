@@ -61,6 +61,11 @@ export class SimStore {
     };
   }
 
+  /** The next crash keeps only what was flushed. */
+  loseUnflushed(): void {
+    this.#unflushed = [];
+  }
+
   crash(): void {
     this.#settle(this.#durableCount + this.#random.below(this.#unflushed.length + 1));
     this.#unflushed = [];
