@@ -48,7 +48,7 @@ export class WrittenBytes {
     this.#cluster.wires.delayUs = () => 50;
   }
 
-  /** The journals have been through one file, so they reuse their files from now on. */
+  /** The journals have been through one file, so they have spares. */
   static async open(): Promise<WrittenBytes> {
     const bed = new WrittenBytes();
     const cluster = bed.#cluster;
