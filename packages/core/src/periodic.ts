@@ -1,10 +1,14 @@
-/** Work that is done again and again, with a pause after each time. */
+/**
+ * Work that is done again and again, with a pause after each time. In a server, the status shows it
+ * as the worker "housekeeping" when it is stuck.
+ */
 import { isDefect } from "./defects.ts";
 import { CfsError } from "./errors.ts";
 import type { Clock, Logger } from "./ports.ts";
+import type { WorkWatch } from "./work-watch.ts";
 
 export interface PeriodicParts {
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Pick<Clock, "after" | "watches">;
   readonly logger: Pick<Logger, "warn">;
 }
 
@@ -16,10 +20,14 @@ export interface PeriodicOptions {
    * except after a defect: that stays an unhandled rejection, which ends the process.
    */
   readonly failure: string;
+  /** What makes it stuck. Default: failures, and a time that does not end. */
+  readonly stuckBy?: "failures" | "nothing";
 }
 
 /** "done": it is not done again until the next `start`. */
 export type PeriodicWork = () => void | "done" | Promise<void | "done">;
+
+export const housekeeping: string = "looks after servers, drives, sessions and certificates";
 
 export class Periodic {
   readonly #parts: PeriodicParts;
@@ -27,6 +35,8 @@ export class Periodic {
   readonly #work: PeriodicWork;
   #cancel: (() => void) | null = null;
   #running: Promise<void> | null = null;
+  /** While it runs, and while its last time has failed. */
+  #watch: WorkWatch | null = null;
   #isClosed = false;
 
   constructor(parts: PeriodicParts, options: PeriodicOptions, work: PeriodicWork) {
@@ -50,14 +60,29 @@ export class Periodic {
   }
 
   async #ended(work: Promise<void | "done">): Promise<void> {
-    const { failure } = this.#options;
+    const { failure, intervalMs, stuckBy } = this.#options;
+    if (stuckBy !== "nothing") this.#watch ??= this.#parts.clock.watches?.add({ name: "housekeeping", task: housekeeping }) ?? null;
+    const attempt = stuckBy === undefined ? this.#watch?.begin() : undefined;
+    let hasFailed = false;
     const result = await work.catch((reason: unknown) => {
       if (isDefect(reason)) throw reason;
       // Work that a stop cuts short is no reason for alarm.
-      if (!this.#isClosed) this.#parts.logger.warn(failure, { reason: CfsError.from(reason).message });
+      if (this.#isClosed) return;
+      const { message } = CfsError.from(reason);
+      hasFailed = true;
+      this.#watch?.fail(`${failure}: ${message}`, intervalMs);
+      this.#parts.logger.warn(failure, { reason: message });
     });
+    attempt?.end();
+    // Each time does all of the work, so its success ends the wait.
+    if (!hasFailed) this.#unwatch();
     this.#running = null;
     if (result !== "done") this.start();
+  }
+
+  #unwatch(): void {
+    if (this.#watch !== null) this.#parts.clock.watches?.remove(this.#watch);
+    this.#watch = null;
   }
 
   /** Resolves when what runs has ended. */
@@ -65,5 +90,6 @@ export class Periodic {
     this.#isClosed = true;
     this.#cancel?.();
     await this.#running;
+    this.#unwatch();
   }
 }

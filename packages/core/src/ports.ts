@@ -4,6 +4,7 @@
  * Only the composition roots (server, client, cli) and tests construct the real ones.
  */
 import type { Patience } from "./patience.ts";
+import type { WorkWatches } from "./work-watch.ts";
 
 /**
  * Wall time is for what people see, above all the times of files; it may jump. Monotonic time is
@@ -21,6 +22,8 @@ export interface Clock {
   after(delayMs: number, callback: () => void, pace?: "loose"): () => void;
   /** Only the steady clock of a server has it. Without it, time limits are fixed. */
   readonly patience?: Patience | undefined;
+  /** Only the clock of a server has it: how long its background work has waited. */
+  readonly watches?: WorkWatches | undefined;
   /** Only the clock of a cluster has it. Without it, the wall time counts as right. */
   bounds?(): TimeBounds;
 }

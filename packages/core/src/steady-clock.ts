@@ -13,6 +13,7 @@
 import { Patience } from "./patience.ts";
 import type { Clock, TimeBounds } from "./ports.ts";
 import { SteadyTime } from "./steady-time.ts";
+import { WorkWatches } from "./work-watch.ts";
 import { boundsOf } from "./time-bounds.ts";
 
 const beatMs = 250;
@@ -23,13 +24,15 @@ export class SteadyClock implements Clock, Disposable {
   readonly #clock: Clock;
   readonly #time = new SteadyTime(stepMs);
   readonly patience: Patience | undefined;
+  readonly watches: WorkWatches | undefined;
   #nowMs = 0;
   #lostMs = 0;
   #isStopped = false;
   #cancelBeat: () => void = () => undefined;
 
   /** Beats until it is closed. `isPatient`: late beats stretch the time limits. */
-  constructor(clock: Clock, { isPatient = false }: { readonly isPatient?: boolean } = {}) {
+  constructor(clock: Clock, { isPatient = false, isWatched = false }: { readonly isPatient?: boolean; readonly isWatched?: boolean } = {}) {
+    this.watches = isWatched ? new WorkWatches(this) : undefined;
     this.patience = isPatient ? new Patience(this) : undefined;
     this.#clock = clock;
     this.#beat();
