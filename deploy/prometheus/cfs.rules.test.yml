@@ -41,6 +41,8 @@ tests:
       - { series: 'cfs_node_up{cluster="fine-with-a-spare",node="3"}', values: 1x70 }
       - { series: 'cfs_worker_stopped{cluster="CfsWorkerStopped",worker="packer"}', values: 1x70 }
       - { series: 'cfs_worker_stopped{cluster="fine-CfsWorkerStopped"}', values: 0x70 }
+      - { series: 'cfs_worker_stuck{cluster="CfsWorkerStuck",worker="packer"}', values: 1x70 }
+      - { series: 'cfs_worker_stuck{cluster="fine-CfsWorkerStuck"}', values: 0x70 }
       - { series: 'cfs_health_level{cluster="CfsHealthCritical"}', values: 2x70 }
       - { series: 'cfs_health_level{cluster="fine-CfsHealthCritical"}', values: 0x69 2 }
       - { series: 'cfs_health_level{cluster="CfsHealthWarning"}', values: 1x70 }
@@ -57,6 +59,7 @@ tests:
           - { labels: '{alertname="CfsServerDown",cluster="CfsServerDown"}', value: 1 }
           - { labels: '{alertname="CfsNoSpareServer",cluster="CfsNoSpareServer"}', value: 1 }
           - { labels: '{alertname="CfsWorkerStopped",cluster="CfsWorkerStopped"}', value: 1 }
+          - { labels: '{alertname="CfsWorkerStuck",cluster="CfsWorkerStuck"}', value: 1 }
           - { labels: '{alertname="CfsHealthCritical",cluster="CfsHealthCritical"}', value: 1 }
           - { labels: '{alertname="CfsHealthWarning",cluster="CfsHealthWarning"}', value: 1 }
     alert_rule_test:

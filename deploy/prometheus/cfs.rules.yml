@@ -54,6 +54,13 @@ groups:
         annotations:
           summary: "A defect has stopped the worker {{ $labels.worker }} on {{ $labels.instance }}."
           runbook_url: file:///usr/share/doc/cfs/operating/workers.md#after-a-defect
+      - alert: CfsWorkerStuck
+        expr: cfs_worker_stuck == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The worker {{ $labels.worker }} on {{ $labels.instance }} has work, and makes no progress."
+          runbook_url: file:///usr/share/doc/cfs/operating/workers.md#stuck-work
       - alert: CfsHealthCritical
         expr: max by (cluster) (cfs_health_level) == 2
         for: 5m

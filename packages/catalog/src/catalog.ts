@@ -10,7 +10,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { IndexState } from "@cfs/api";
 import { BackOff, callOn, CfsError, pause, placeOf, Serial, waitAtMost, wallMs } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import type { Clock, Logger, WaitingWork } from "@cfs/core";
 import { upgradedWords } from "@cfs/core/child";
 import { isPassing } from "@cfs/engine";
 import { IndexerProcess } from "./indexer-process.ts";
@@ -97,6 +97,14 @@ export class Catalog {
     const { pid = 0, memoryBytes = 0 } = this.#process ?? {};
     const limits = { memoryBytesMax: index?.memoryBytes ?? 0, failures: this.#failures };
     return { ...report, ageMs, node, directory: this.directory, pid, memoryBytes, ...limits };
+  }
+
+  /** Each round of the indexer brings a new report. The last step of a build can take hours. */
+  get waiting(): WaitingWork[] {
+    const report = this.#report;
+    if (report === null || this.#source === null) return [];
+    const isDue = report.problem !== "" || report.state === "ready" || report.doneRecords < report.totalRecords;
+    return isDue ? [{ id: report, error: report.problem }] : [];
   }
 
   /** Starts the indexer if it does not run. Null if it cannot answer yet. */

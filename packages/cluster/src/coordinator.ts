@@ -98,7 +98,7 @@ export class Coordinator {
     this.#parts = parts;
     this.#darkWatch = new DarkWatch(parts);
     this.#voterCount = new VoterCount(parts);
-    this.#runs = new Periodic(parts, { intervalMs: 0, failure: "coordinating the nodes failed" }, () => this.#run());
+    this.#runs = new Periodic(parts, { intervalMs: 0, failure: "coordinating the nodes failed", stuckBy: "failures" }, () => this.#run());
     this.#beats = new Periodic(parts, { intervalMs: beatMs, failure: "asking the nodes failed" }, () => this.#beat());
   }
 

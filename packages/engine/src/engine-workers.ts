@@ -264,6 +264,8 @@ function addSpaceWorkers(add: Add, { shards, checker }: Features, work: SegmentW
       intervalMs: 2_000,
       step: () => packer.takeOver().then(() => "done"),
       progress: () => ({ doneBytes: packer.bytesPacked, remainingBytes: packQueue.bytes }),
+      // Its pace lets a write wait for a minute at most.
+      queue: () => (packQueue.length === 0 ? [] : [{ id: packer.roundCount }]),
       close: () => packer.close(),
     }),
   };

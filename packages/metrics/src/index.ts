@@ -2,3 +2,4 @@
 export { FrontEndMetrics } from "./front-end-metrics.ts";
 export { MetricSet } from "./metric-set.ts";
 export { serveMetrics } from "./serve-metrics.ts";
+export { addWorkMetrics } from "./work-metrics.ts";

@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import type { Disk } from "@cfs/api";
 import { diskSuffix, isFailing, retiredDisks } from "@cfs/api/disk-texts";
-import { formatCount, formatDuration, type Name } from "@cfs/core";
+import { formatCount, formatDuration, type Name, type WorkWait } from "@cfs/core";
 import type { Body } from "./catalog/body.ts";
 import type { Drive } from "./drives/drive.ts";
 import { reservedPaths } from "./jobs/check-names.ts";
@@ -53,6 +53,7 @@ export interface PoolStatus {
 
 export interface Running extends Pick<PoolStatus, "mountpoint" | "hasPassthrough" | "job"> {
   readonly commits: Commits;
+  readonly waits?: readonly WorkWait[];
 }
 
 function listOf({ catalog }: Store, bodies: readonly Body[]): string {
@@ -199,7 +200,7 @@ interface Judgement extends Pick<PoolStatus, "drives" | "tolerance"> {
 const criticalCodes: readonly string[] = ["pool-unreadable", "pool-read-only"];
 
 /** It reads no drive. */
-export async function poolProblems(store: Store, running: Pick<Running, "commits" | "job"> | null): Promise<Judgement> {
+export async function poolProblems(store: Store, running: Pick<Running, "commits" | "job" | "waits"> | null): Promise<Judgement> {
   const { catalog, content } = store;
   const usages = await usagesOf(store);
   const drives = store.drives.all.map((drive) => driveStatus(store, drive, usages));
@@ -246,6 +247,13 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
   for (const { path, problem } of content.files)
     if (problem !== null && !store.drives.isOnMissingDrive(path))
       add("pool-content", path, `the content file ${path} is not current: ${problem}`);
+  for (const { name, waitedMs, error } of running?.waits?.filter(({ isStuck }) => isStuck) ?? [])
+    add(
+      "worker-stuck",
+      name,
+      `the worker ${name} is stuck for ${formatDuration(waitedMs / 1000)}: ${error || "it makes no progress"}`,
+      "Look into the log of the pool, and of the kernel",
+    );
   return { drives, tolerance, problems };
 }
 

@@ -106,6 +106,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   transactionCount = 0;
   /** Locked inodes for which somebody waits. */
   readonly awaited: Set<number> = new Set();
+  /** Those that wait for the store. */
+  readonly checkpoints: Set<Promise<void>> = new Set();
   watcher: StateWatcher | null = null;
   readonly terms: RecentTerms;
   readonly deferred: DeferredCommands;
@@ -280,7 +282,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening);
     this.store();
     const index = this.#storedIndex;
-    await this.#space.flush({ sync: true });
+    const flush = this.#space.flush({ sync: true });
+    this.checkpoints.add(flush);
+    try {
+      await flush;
+    } finally {
+      this.checkpoints.delete(flush);
+    }
     return index;
   }
 

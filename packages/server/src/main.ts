@@ -142,7 +142,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   await using stack = new AsyncDisposableStack();
   // Deadlines count time in which this process ran; those of drives only time in which one of them
   // answered.
-  const clock = stack.use(new SteadyClock(time, { isPatient: true }));
+  const clock = stack.use(new SteadyClock(time, { isPatient: true, isWatched: true }));
   const driveClock = stack.use(new SteadyClock(machineClock));
   const startedMs = clock.monotonicMs();
 
@@ -156,7 +156,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   mustHaveHome(drives);
   stack.use(await startTraces(logger, { ...options, service: "cfs-server", fields: { node: drives.node } }));
   if (ownsProcess === true) endAtDefects(drives.list, keys);
-  const guard = await openWorkerGuard(drives.list, keys, logger);
+  const guard = await openWorkerGuard(drives.list, keys, logger, clock.watches);
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));

@@ -30,6 +30,7 @@ import type { MemberView } from "./member-check.ts";
 import { openNodeBase } from "./node-base.ts";
 import type { NodeBase, NodeHooks } from "./node-base.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
+import { nodeQueues } from "./node-queues.ts";
 import { openNodeService } from "./node-service.ts";
 import type { NodeNotices } from "./notices/node-notices.ts";
 import { openNotices } from "./notices/open-notices.ts";
@@ -406,6 +407,10 @@ export class Node {
     this.#insight.chronicle.start();
     this.notices.start();
     this.#sites.start(listen, address);
+    const shards = (): Shards | null => this.#serving.current?.engine.shards ?? null;
+    const { clock, catalog } = this.#parts;
+    for (const plan of nodeQueues({ log: this.#log.log, replicas: this.#replicas, shards, catalog, sites: this.#sites }))
+      clock.watches?.add(plan);
   }
 
   get #lostMajority(): string | null {
@@ -415,7 +420,12 @@ export class Node {
   get #ownFacts(): OwnFacts {
     const [replicas, { fatal }] = [this.#replicas, this];
     const drives = this.#upkeep.driveSet.list().map((drive) => ({ ...drive, disks: this.#upkeep.disks.registry.disksOf(drive) }));
-    const own = { drives, stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
+    const own = {
+      drives,
+      stoppedWorkers: [...this.#parts.guard.stopped.keys()],
+      waits: () => this.#parts.clock.watches?.waits ?? [],
+      fatal,
+    };
     const nodes: OwnFacts["nodes"] = () => nodesOf({ ...this.#view, replicas });
     return { ...own, hasCoordinator: replicas.leader !== 0, self: replicas.self, lostMajority: this.#lostMajority, nodes };
   }

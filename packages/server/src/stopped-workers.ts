@@ -7,7 +7,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { defects, ownVersion, shownLines, shownText, writeToStderr } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { Logger, WorkWatches } from "@cfs/core";
 import { currentWorker, WorkerGuard } from "@cfs/engine";
 import { exitAfter } from "@cfs/native";
 import type { TextCipher } from "@cfs/storage";
@@ -22,7 +22,7 @@ const exitStatus = 1;
 /** A drive that hangs must not keep the process alive. */
 const writeMsMax = 3_000;
 
-export async function openWorkerGuard(drives: Drives, keys: TextCipher, logger: Logger): Promise<WorkerGuard> {
+export async function openWorkerGuard(drives: Drives, keys: TextCipher, logger: Logger, watches?: WorkWatches): Promise<WorkerGuard> {
   const stopped = new Map<string, string>();
   for (const { path } of drives) {
     // Others find out that a drive has failed.
@@ -35,9 +35,10 @@ export async function openWorkerGuard(drives: Drives, keys: TextCipher, logger: 
     }
   }
   for (const [worker, defect] of stopped) logger.warn("a worker stays stopped after a defect; see: cfs admin workers", { worker, defect });
-  return new WorkerGuard(stopped, async (worker) => {
+  const forget = async (worker: string): Promise<void> => {
     await Promise.all(drives.map(({ path }) => rm(`${path}/${fileOf(worker)}`, { force: true })));
-  });
+  };
+  return new WorkerGuard(stopped, forget, watches);
 }
 
 /** Without an orderly stop: that would write state which may be wrong. It is as safe as a kill. */

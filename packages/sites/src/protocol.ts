@@ -30,7 +30,10 @@ export interface Orders {
 export type Report = Omit<
   SiteInfo,
   "id" | "path" | "role" | "peerClusterId" | "peerPath" | "address" | "users" | "groups" | "warnings" | "keySinceMs" | "isChangingKeys"
->;
+> & {
+  /** Absent while no work is due. `progress` changes as long as the replica goes on. */
+  readonly work?: { readonly progress: string; readonly cause: string };
+};
 
 export interface HostCalls extends History, Pick<SiteCluster, "hasRetentionDefault" | "openAmong" | "shrinkTrash"> {
   orders(): Promise<Orders>;

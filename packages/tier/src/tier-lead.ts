@@ -1,7 +1,7 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
 import { CfsError, formatBytes, formatDuration, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
-import { isPassing, sumOf } from "@cfs/engine";
+import { excused, isPassing, sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
 import { snapshotAgeOf } from "./bucket/catalog.ts";
 import { noHoldings } from "./data/inventory.ts";
@@ -17,6 +17,7 @@ import type { NodeFigures, TierNode } from "./tier-node.ts";
 
 const collectMsMax = 3_600_000;
 const firstCollectMsMax = 60_000;
+const collectRetryMs = 20_000;
 const lagWarningMs = 300_000;
 /** The limit of the lag while no upload ends. */
 const stallWarningMs = 60_000;
@@ -37,6 +38,10 @@ export class TierLead {
   readonly #lastMs = { set: Number.NEGATIVE_INFINITY, collect: 0 };
   #policyWalk: PolicyWalk | null = null;
   #hasMoreGarbage = false;
+  /** Of the last drill that has begun. */
+  #drilling: Job["progress"] | null = null;
+  /** A round that has failed is repeated then, because the next regular one may be an hour away. */
+  #collectAgainMs = Number.POSITIVE_INFINITY;
   #figures: NodeFigures = {
     ...noHoldings(),
     changeCount: 0,
@@ -86,7 +91,7 @@ export class TierLead {
       worker("tier-collector", "deletes garbage in the bucket", () => this.#collect(), {
         progress: () => ({ doneBytes: this.#collector.deletedBytes, remainingBytes: this.#collector.dueBytes }),
       }),
-      worker("tier-drill", "tests a restore", () => this.#drillIfDue()),
+      worker("tier-drill", "tests a restore", () => this.#drillIfDue(), { doneCount: () => this.#drilling?.doneBytes ?? 0 }),
     ];
   }
 
@@ -137,14 +142,14 @@ export class TierLead {
         : [clock.monotonicMs() - this.#lastMs.collect, collectMsMax];
     if (!isActive || this.#problem !== null) return;
     await this.sets.foldIfDue();
-    const isRegular = sinceMs >= Math.min(waitMsMax, settings.options.retentionMs / 4);
+    const isRegular = sinceMs >= Math.min(waitMsMax, settings.options.retentionMs / 4) || clock.monotonicMs() >= this.#collectAgainMs;
     if (!isRegular && !this.#hasMoreGarbage) return;
     const { team } = this.node.tier;
     const beforeMs = this.#lastMs.collect;
-    if (isRegular) this.#lastMs.collect = clock.monotonicMs();
+    if (isRegular) [this.#lastMs.collect, this.#collectAgainMs] = [clock.monotonicMs(), Number.POSITIVE_INFINITY];
     this.#hasMoreGarbage = await this.#collector.round(isRegular).catch((reason: unknown) => {
       if (team.isOver) this.#lastMs.collect = beforeMs;
-      else this.#hasMoreGarbage = false;
+      else [this.#hasMoreGarbage, this.#collectAgainMs] = [false, clock.monotonicMs() + collectRetryMs];
       throw reason;
     });
   }
@@ -170,7 +175,8 @@ export class TierLead {
     const { tier } = this.node;
     const job = { progress, signal: AbortSignal.any([signal, this.#closed.signal]) };
     return this.#drills.run(async () => {
-      if (this.sets.mark === null) await this.sets.sync();
+      this.#drilling = progress;
+      if (this.sets.mark === null) await excused(this.sets.sync());
       const { team } = tier;
       const findings = await runDrill(this.node, job, sampleCount).catch(async (reason: unknown) => {
         job.signal.throwIfAborted();

@@ -4,6 +4,7 @@
  */
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import { noteProgress } from "@cfs/engine";
 import type { Called, CallsOf, Team, Worker } from "@cfs/engine";
 import { parseNumberKey, shardOfSegment, tierListKey, tierListRange } from "@cfs/namespace";
 import type { BlobEntry, KvState, TierPolicy } from "@cfs/namespace";
@@ -155,7 +156,8 @@ export class TierNode {
   }
 
   #attach(): void {
-    const { engine } = this.tier;
+    const { engine, bucket } = this.tier;
+    bucket.onAnswer = noteProgress;
     engine.tier = {
       read: (ino, offsetBytes, lengthBytes, cut) => this.cold.read(ino, offsetBytes, lengthBytes, cut),
       needs: (segment) => this.#shipper.needs(segment),

@@ -29,6 +29,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["repair-failed", "a repair has failed"],
   ["state-damaged", "the metadata has a contradiction"],
   ["worker-stopped", "a defect has stopped a background worker"],
+  ["worker-stuck", "background work makes no progress"],
   ["tier", "the S3 tier has trouble"],
   ["notice-fails", "notices do not reach a target"],
   ["notices-not-restored", "the restore has not brought back the targets of notices"],

@@ -12,6 +12,9 @@ interface WorkersFlags extends ServerFlags {
   readonly start?: string;
 }
 
+/** Shorter waits are the ordinary course of work. */
+const shownWaitMs = 10_000;
+
 function bytesText({ progress }: WorkerReport): string {
   if (progress === null) return "";
   const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = progress;
@@ -25,31 +28,38 @@ function progressText(worker: WorkerReport): string {
   const waiting = worker.waitingCount === 0 ? "" : `${formatCount(worker.waitingCount)} unfinished`;
   const read = worker.readCount === 0 ? "" : `${counted(worker.readCount, "record")} read`;
   const items = worker.items ? shownText(formatItemProgress(worker.items)) : "";
-  return [items, walked, waiting, bytesText(worker), read].filter((text) => text !== "").join(", ");
+  const waited = worker.waitedMs < shownWaitMs ? "" : `work has waited ${formatDuration(worker.waitedMs / 1000)}`;
+  return [waited, items, walked, waiting, bytesText(worker), read].filter((text) => text !== "").join(", ");
 }
 
 function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
-  const stateOf = ({ state }: WorkerReport): string => state.slice("WORKER_".length).toLowerCase();
+  const stateOf = ({ state, isStuck }: WorkerReport): string => (isStuck ? "stuck" : state.slice("WORKER_".length).toLowerCase());
   ui.table(
     [right("server"), "worker", "state", "task", "progress"],
     workers.map((worker) => [String(worker.node), shownText(worker.name), stateOf(worker), shownText(worker.task), progressText(worker)]),
   );
-  for (const { node, name, state, failures, lastError, lastErrorMs } of workers) {
-    if (lastError === "") continue;
+  for (const { node, name, state, failures, lastError, lastErrorMs, isStuck, waitedMs } of workers) {
+    if (lastError === "" && !isStuck) continue;
     const who = `${shownText(name)} on server ${node}`;
     ui.print();
     if (state === "WORKER_STOPPED") {
       ui.print(`${who} is stopped after a defect of cfs: ${shownText(lastError)}`);
       ui.print(`  please report it with the file stopped-${shownText(name)}.txt from a drive of that server`);
       ui.print(`  after an upgrade, or to try again: cfs admin workers --start ${shownText(name)}`);
-    } else
+    } else if (isStuck) {
+      ui.print(
+        `${who} is stuck for ${formatDuration(waitedMs / 1000)}: ${shownText(lastError) || "it makes no progress, and reports no error"}`,
+      );
+      ui.print("  manual: docs/operating/workers.md#stuck-work");
+    } else if (failures === 0) ui.print(`${who} has failed: ${shownText(lastError)}`);
+    else
       ui.print(
         `${who} failed ${failures === 1 ? "once" : `${failures} times, last`} at ${new Date(lastErrorMs).toISOString()}: ${shownText(lastError)}`,
       );
   }
 }
 
-/** False while a worker is stopped. */
+/** False while a worker is stopped or stuck. */
 async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<boolean> {
   if (start !== undefined) {
     const { nodes } = await withAdmin(server, ui, (admin) => admin.workerStart({ name: start }));
@@ -69,7 +79,7 @@ async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<bool
     for (const { node, readCount } of servers) ui.print(`server ${node} has read ${counted(readCount, "record")} since its start`);
     for (const node of silentNodes) ui.print(`server ${node} did not report its workers; it may run an older release`);
   });
-  return workers.every(({ state }) => state !== "WORKER_STOPPED");
+  return workers.every(({ state, isStuck }) => state !== "WORKER_STOPPED" && !isStuck);
 }
 
 export function adminWorkersCommand(ui: Ui, ended: Ended): Command {
@@ -77,7 +87,7 @@ export function adminWorkersCommand(ui: Ui, ended: Ended): Command {
     name: "workers",
     description: "show the background work of the servers, with its progress and last error",
     examples: [
-      ["cfs admin workers", "the exit code is 3 if a defect has stopped a worker"],
+      ["cfs admin workers", "the exit code is 3 if a worker is stuck, or a defect has stopped one"],
       ["cfs admin workers --start reclaimer", "starts a stopped worker again"],
     ],
   })

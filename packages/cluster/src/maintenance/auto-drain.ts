@@ -33,7 +33,9 @@ export class AutoDrain {
 
   constructor(parts: AutoDrainParts) {
     this.#parts = parts;
-    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "draining a failing disk failed" }, () => this.#look());
+    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "draining a failing disk failed", stuckBy: "failures" }, () =>
+      this.#look(),
+    );
     this.#looks.start();
   }
 

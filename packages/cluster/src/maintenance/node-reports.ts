@@ -90,6 +90,11 @@ export class NodeReports {
     return this.nodes.filter((node) => this.of(node)?.isAuthorityLocked !== true);
   }
 
+  /** The background work that has waited for some seconds, on the nodes that answer. */
+  get workWaits(): (ReportReply["waits"][number] & { readonly node: number })[] {
+    return this.nodes.flatMap((node) => this.of(node)?.waits.map((wait) => ({ ...wait, node })) ?? []);
+  }
+
   /** What the nodes had accepted when they last measured. */
   get connections(): ConnectionDetails {
     return {

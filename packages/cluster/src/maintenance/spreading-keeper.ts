@@ -27,7 +27,9 @@ export class SpreadingKeeper {
 
   constructor(parts: SpreadingKeeperParts) {
     this.#parts = parts;
-    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "looking after the spread of data failed" }, () => this.#look());
+    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "looking after the spread of data failed", stuckBy: "failures" }, () =>
+      this.#look(),
+    );
     this.#looks.start();
   }
 

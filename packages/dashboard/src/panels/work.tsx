@@ -1,6 +1,6 @@
 /** Data that moves: rebuilds, drains and drives that leave, and the other work of the servers. */
 import type { WorkerReport } from "@cfs/api";
-import { counted, formatBytes, formatCount, formatItemProgress } from "@cfs/core/format";
+import { counted, formatBytes, formatCount, formatDuration, formatItemProgress } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { MoveRow, movesOf } from "../actions/moves.tsx";
 import { RemoveServerAction } from "../actions/servers.tsx";
@@ -29,7 +29,8 @@ export function MovesPanel(): JSX.Element {
 
 const isWell = (state: WorkerReport["state"]): boolean => state === "WORKER_BUSY" || state === "WORKER_IDLE";
 
-function workerText({ task, progress, items, lastError, state }: WorkerReport): string {
+function workerText({ task, progress, items, lastError, state, isStuck }: WorkerReport): string {
+  if (isStuck && lastError === "") return shown(`${task}; it makes no progress`);
   if (items && isWell(state)) return shown(`${task}; ${formatItemProgress(items)}`);
   if (state !== "WORKER_BUSY") return shown(lastError);
   return shown(task) + (progress === null || progress.remainingBytes === 0 ? "" : `: ${formatBytes(progress.remainingBytes)} left`);
@@ -39,13 +40,14 @@ const workerColumns: readonly Column<WorkerReport>[] = [
   { title: "Worker", cell: ({ name, node }) => `${shown(name)} on server ${node}` },
   {
     title: "State",
-    cell: ({ state }) => (
+    cell: ({ state, isStuck }) => (
       <Badge tone={isWell(state) ? "note" : state === "WORKER_STOPPED" ? "critical" : "warning"}>
-        {state.slice("WORKER_".length).toLowerCase()}
+        {isStuck ? "stuck" : state.slice("WORKER_".length).toLowerCase()}
       </Badge>
     ),
   },
   { title: "Task or error", kind: "name", cell: workerText },
+  { title: "Waiting for", kind: "number", cell: ({ waitedMs }) => (waitedMs < 10_000 ? "" : formatDuration(waitedMs / 1000)) },
   { title: "Records read", kind: "number", cell: ({ readCount }) => formatCount(readCount) },
 ];
 

@@ -37,6 +37,8 @@ export interface OwnReportParts {
 
 const measureEveryMs = 5_000;
 const measureWaitMs = 800;
+/** Shorter waits are the ordinary course of work. */
+const reportedWaitMs = 10_000;
 const copyAgeMsMax = 600_000;
 
 export class OwnReport {
@@ -73,6 +75,7 @@ export class OwnReport {
       hostName: this.#hostName,
       host: this.#host.now,
       memory: this.#parts.memoryUse(),
+      waits: this.#parts.clock.watches?.waits.filter(({ waitedMs }) => waitedMs >= reportedWaitMs) ?? [],
       ...this.#measured,
     };
   }

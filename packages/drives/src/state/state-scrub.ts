@@ -9,7 +9,7 @@ const firstDelayMs = 3_600_000;
 
 /** The result ends the scrubs and closes the store. */
 export function keepScrubbed(parts: { readonly clock: Clock; readonly logger: Logger }, store: MirroredKv): () => Promise<void> {
-  const scrubs = new Periodic(parts, { intervalMs, failure: "the scrub of the state failed" }, async () => {
+  const scrubs = new Periodic(parts, { intervalMs, failure: "the scrub of the state failed", stuckBy: "failures" }, async () => {
     parts.logger.info("the scrub of the state has finished", await store.scrub());
   });
   scrubs.start(firstDelayMs);

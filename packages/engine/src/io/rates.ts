@@ -13,6 +13,7 @@ import { backgroundKey, clientKey, PacedConnection, RateBook, RateScheduler, ten
 import type { PacedConnectionParts, RateFigures, RateRule, RateUse, Sharing } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { excused } from "../shards/workers/worker-guard.ts";
 
 export interface RatesParts {
   readonly shards: Pick<Shards, "team" | "first" | "offer" | "onRoster">;
@@ -111,7 +112,7 @@ export class Rates {
     if (!this.#scheduler.isOn) return work();
     const job = { bytes, operations: 0, loadBytes: bytes, isTimed: false };
     const turn = new Promise<() => void>((begin) => this.#scheduler.add(this.#background, { ...job, begin }));
-    return turn.then((end) => work().finally(end));
+    return excused(turn).then((end) => work().finally(end));
   }
 
   #hurryElsewhere(clientId: ClientId): void {

@@ -8,6 +8,7 @@
 import { assert, BackOff, CfsError, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
+import { noteProgress } from "./workers/worker-guard.ts";
 
 export interface Roster {
   /** Rises with each roster. Drives take it as their term. */
@@ -170,10 +171,13 @@ export class Team {
     const callsOf = (node: number): Called<Calls> => {
       if (stubs.has(node)) return stubs.get(node) as Called<Calls>;
       if (!this.present.includes(node)) throw overError();
-      const stubOf = (name: string): Handler =>
-        node === this.self || once.includes(name as keyof Calls)
-          ? (...args) => this.#call(node, name, args)
-          : (...args) => this.#insist(node, name, args);
+      const stubOf = (name: string): Handler => {
+        const isOnce = node === this.self || once.includes(name as keyof Calls);
+        return (...args) => {
+          noteProgress();
+          return isOnce ? this.#call(node, name, args) : this.#insist(node, name, args);
+        };
+      };
       stubs.set(node, Object.fromEntries(Object.keys(calls).map((name) => [name, stubOf(name)])) as Called<Calls>);
       return callsOf(node);
     };

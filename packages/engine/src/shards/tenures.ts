@@ -17,6 +17,7 @@ import type { Replicas } from "./replicas.ts";
 import { ShardCalls } from "./shard-calls.ts";
 import type { SendCall, Team } from "./team.ts";
 import { TransactionGate } from "./transaction-gate.ts";
+import { noteProgress } from "./workers/worker-guard.ts";
 
 /** What the cluster gives to tenures that outlive their roster. */
 export interface ClusterPorts {
@@ -155,7 +156,11 @@ export class Tenures {
         return team().dark;
       },
     };
-    const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier, vet: (one: Command) => this.vet(one) };
+    const vet = (command: Command): void => {
+      noteProgress();
+      this.vet(command);
+    };
+    const shared = { driver: replicas.driver, clock, window: this.#window, barrier: this.barrier, vet };
     const shard = new Shard(number + 1, { ...shared, leadership, machine: replicas.machine(number + 1) });
     const access = (other: number): ShardAccess => this.gate.through(this.access(other, leadership));
     const end = (): void => {

@@ -2,3 +2,4 @@
 export { EngineBed } from "./engine-bed.ts";
 export type { OpenEngine } from "../ports.ts";
 export { checkerOptions } from "../upkeep/check/checker.ts";
+export { Workers } from "../shards/workers/workers.ts";

@@ -3,12 +3,18 @@
  * go through all files while programs wait.
  */
 import type { Address } from "@cfs/core";
-import { FrontEndMetrics } from "@cfs/metrics";
+import { addWorkMetrics, FrontEndMetrics } from "@cfs/metrics";
 import type { Drive } from "../drives/drive.ts";
+import type { Jobs } from "../jobs/jobs.ts";
 import type { Pool } from "../pool.ts";
 import { scrubAgeOf } from "../scrub-age.ts";
 
-export async function servePoolMetrics(pool: Pool, mountpoint: string, address: Address): Promise<FrontEndMetrics> {
+export async function servePoolMetrics(
+  pool: Pool,
+  jobs: Pick<Jobs, "waits">,
+  mountpoint: string,
+  address: Address,
+): Promise<FrontEndMetrics> {
   const { catalog, commits, drives, logger } = pool;
   const metrics = await FrontEndMetrics.listen({ kind: "pool", name: mountpoint }, address, logger);
   const { set } = metrics;
@@ -24,5 +30,6 @@ export async function servePoolMetrics(pool: Pool, mountpoint: string, address: 
   set.gauge("cfs_pool_scrub_timestamp_seconds", "When the last scrub ended", () => catalog.header.scrubbedSec);
   set.gauge("cfs_pool_scrub_age_seconds", "Age of the oldest data that was not checked", () => scrubAgeOf(pool).ageMs / 1000);
   set.gauge("cfs_pool_scrub_period_seconds", "The period of the automatic scrub; 0 if it is off", () => pool.config.scrubPeriodMs / 1000);
+  addWorkMetrics(set, () => jobs.waits);
   return metrics;
 }

@@ -29,7 +29,7 @@ export class Service {
   constructor(pool: Pool) {
     this.#pool = pool;
     this.#jobs = new Jobs(pool);
-    this.#notices = new PoolNotices(pool, () => this.#jobs.progress);
+    this.#notices = new PoolNotices(pool, this.#jobs);
     this.sockets = new ControlSockets(pool, (request, report, signal) => this.handle(request, report, signal));
     this.#upkeep = new Periodic(pool, { intervalMs: 1000, failure: "the control sockets cannot be renewed" }, () => this.sockets.update());
     this.#upkeep.start();
@@ -41,7 +41,8 @@ export class Service {
   }
 
   async mount(mountpoint: string, allowOther: boolean, http?: Address): Promise<FuseMount> {
-    if (http !== undefined) this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, mountpoint, http);
+    if (http !== undefined)
+      this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, this.#jobs, mountpoint, http);
     if (this.#metrics !== null) addNoticeMetrics(this.#metrics.set, () => this.#notices.notifier);
     const { config, clock, logger, commits } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
@@ -108,7 +109,7 @@ export class Service {
     if (commits.lag.bytes === 0) await commits.exclusive(() => drives.checkLabels());
     const mountpoint = this.#mounted?.mount.mountpoint ?? null;
     const hasPassthrough = (this.#mounted?.vfs.passthrough.deviceFd ?? null) !== null;
-    const status = await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress });
+    const status = await poolStatus(this.#pool, { commits, mountpoint, hasPassthrough, job: this.#jobs.progress, waits: this.#jobs.waits });
     return { type: "status", status: { ...status, notes: [...this.#notices.remarks, ...status.notes] } };
   }
 

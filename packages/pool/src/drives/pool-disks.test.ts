@@ -21,7 +21,7 @@ async function openBed() {
   const base = dirname(pool.config.path);
   for (const [serial, path] of Object.entries({ A: `${base}/d0`, B: `${base}/d1`, SYSTEM: base })) fake.add(path, { serial });
   await fake.collect();
-  const notices = new PoolNotices(pool, () => null, inbox.send);
+  const notices = new PoolNotices(pool, { progress: null, waits: [] }, inbox.send);
   await notices.notifier.add(hookTarget("ops"));
   const see = async (seconds: number, stepMs: number = lookMs): Promise<string[]> => {
     for (let ms = 0; ms < seconds * 1000; ms += stepMs) {

@@ -30,6 +30,8 @@ export class Job {
   doneBytes = 0;
   totalBytes = 0;
   files = 0;
+  /** Grows as long as the job goes on. */
+  stepCount = 0;
   onFinding: (finding: Finding) => void = () => undefined;
   /** By drive: the path and the problem of its first finding that is not resolved. */
   readonly firstUnresolved: Map<string, string> = new Map();
@@ -69,6 +71,7 @@ export class Job {
   /** Throws if the job was stopped. */
   advance(bytes = 0): void {
     this.doneBytes += bytes;
+    this.stepCount++;
     if (this.#whyStopped !== null) throw refusal("INTERRUPTED", `${this.label} was stopped: ${this.#whyStopped}`, "run the command again");
   }
 

@@ -1,5 +1,6 @@
 /** Runs one job at a time, watches the drives, and starts the repairs and scrubs that are due. */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, Periodic, WorkWatches } from "@cfs/core";
+import type { WorkWait, WorkWatch } from "@cfs/core";
 import { checkApart } from "../config.ts";
 import type { Pool } from "../pool.ts";
 import { fromSystem, refusal } from "../refusal.ts";
@@ -48,6 +49,8 @@ export class Jobs {
   readonly #pool: Pool;
   readonly #watch: Periodic;
   readonly #paced: PacedScrub;
+  readonly #watches: WorkWatches;
+  readonly #own: Readonly<Record<"commits" | "repair" | "scrub", WorkWatch>>;
   #running: Running | null = null;
   #healedMs = 0;
   #scrubRestsUntilMs = Number.NEGATIVE_INFINITY;
@@ -56,11 +59,23 @@ export class Jobs {
   constructor(pool: Pool) {
     this.#pool = pool;
     this.#paced = new PacedScrub(pool);
+    const watches = (this.#watches = new WorkWatches(pool.clock));
+    const doneCount = (): number => this.#running?.job.stepCount ?? 0;
+    this.#own = {
+      commits: watches.add({ name: "commits", task: "stores changes, and checks the drives" }),
+      repair: watches.add({ name: "repair", task: "rebuilds and drains drives", doneCount }),
+      scrub: watches.add({ name: "scrub", task: "verifies all data once in a period", doneCount }),
+    };
     this.#watch = new Periodic(pool, { intervalMs: 1000, failure: "the drives cannot be checked" }, () => this.#check());
   }
 
   get progress(): JobProgress | null {
     return this.#running?.job.progress ?? null;
+  }
+
+  /** Of the work that nobody has asked for. Who starts a job sees how it goes. */
+  get waits(): WorkWait[] {
+    return this.#watches.waits;
   }
 
   watch(): void {
@@ -107,13 +122,31 @@ export class Jobs {
     return done;
   }
 
+  /** Each run takes up all that is left, so its success ends the wait. */
+  async #watched(watch: WorkWatch, retryMs: number, run: () => Promise<void>): Promise<void> {
+    const attempt = watch.begin();
+    try {
+      await run();
+      watch.forgetFailures();
+    } catch (reason) {
+      const { code, message } = CfsError.from(fromSystem(reason));
+      if (code !== "INTERRUPTED") watch.fail(message, retryMs);
+      throw reason;
+    } finally {
+      attempt.end();
+    }
+  }
+
   async #check(): Promise<void> {
     const { commits, drives, space, content, clock, config, logger } = this.#pool;
-    await commits.exclusive(async () => {
-      await drives.checkLabels();
-      await space.measure();
-      this.#pool.writeThrough.forgetRested();
-    });
+    // It gets its turn between two commits, so it also waits for one that hangs.
+    await this.#watched(this.#own.commits, 0, () =>
+      commits.exclusive(async () => {
+        await drives.checkLabels();
+        await space.measure();
+        this.#pool.writeThrough.forgetRested();
+      }),
+    );
     if (commits.failure !== null) return;
     if (content.hasChanges) commits.changed(0);
     const isDue = commits.needsHealing || clock.monotonicMs() - this.#healedMs > config.retrySeconds * 1000;
@@ -127,7 +160,10 @@ export class Jobs {
       this.#healedMs = clock.monotonicMs();
       if (job.result.problems > 0) commits.needsHealing = false;
     };
-    this.#start(job, rank.healing, () => heal(this.#pool, job)).then(ended, ended);
+    this.#start(job, rank.healing, () => this.#watched(this.#own.repair, config.retrySeconds * 1000, () => heal(this.#pool, job))).then(
+      ended,
+      ended,
+    );
   }
 
   #scrubIfDue(): void {
@@ -135,7 +171,8 @@ export class Jobs {
     if (clock.monotonicMs() < this.#scrubRestsUntilMs || !this.#paced.isDue()) return;
     const job = new Job("automatic scrub", logger);
     // The log has the reason of a failure.
-    this.#start(job, rank.healing, () => this.#paced.slice(job)).catch((reason: unknown) => {
+    const slice = (): Promise<void> => this.#watched(this.#own.scrub, config.retrySeconds * 1000, () => this.#paced.slice(job));
+    this.#start(job, rank.healing, slice).catch((reason: unknown) => {
       if (CfsError.from(reason).code !== "INTERRUPTED") this.#scrubRestsUntilMs = clock.monotonicMs() + config.retrySeconds * 1000;
     });
   }

@@ -2,8 +2,9 @@
 import { collectorAdvice, unwatchedText } from "@cfs/api/disk-texts";
 import { Periodic, waitAtMost } from "@cfs/core";
 import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send } from "@cfs/notices";
+import type { Jobs } from "../jobs/jobs.ts";
 import type { Pool } from "../pool.ts";
-import { type PoolProblem, poolProblems, type Running, withAdvice } from "../status.ts";
+import { type PoolProblem, poolProblems, withAdvice } from "../status.ts";
 import { PoolBook, sourceOf } from "./pool-book.ts";
 
 /** A judgement goes through all files, so it is kept while nothing hints at a change. */
@@ -28,16 +29,16 @@ function findingsOf(problems: readonly PoolProblem[]): Finding[] {
 export class PoolNotices {
   readonly notifier: Notifier;
   readonly #pool: Pool;
-  readonly #job: () => Running["job"];
+  readonly #jobs: Pick<Jobs, "progress" | "waits">;
   readonly #files: PoolBook;
   readonly #copy: Copies<"notices-sent">;
   readonly #looks: Periodic;
   #judged: { readonly hints: string; readonly untilMs: number; readonly findings: readonly Finding[] } | null = null;
 
-  constructor(pool: Pool, job: () => Running["job"], send?: Send) {
+  constructor(pool: Pool, jobs: Pick<Jobs, "progress" | "waits">, send?: Send) {
     const { clock, logger, config } = pool;
     this.#pool = pool;
-    this.#job = job;
+    this.#jobs = jobs;
     this.#files = new PoolBook(config);
     this.notifier = new Notifier({ clock, logger, source: () => sourceOf(config), keep: () => this.#keep(), ...(send && { send }) });
     this.#copy = new Copies({
@@ -90,9 +91,11 @@ export class PoolNotices {
   async #judge(): Promise<readonly Finding[]> {
     const { drives, disks, catalog, commits, clock } = this.#pool;
     const states = drives.all.map(({ isOnline, record }) => [isOnline, record.isDamaged]);
-    const hints = [states, disks.summary, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
+    const { progress: job, waits } = this.#jobs;
+    const stuck = waits.flatMap(({ name, isStuck }) => (isStuck ? name : []));
+    const hints = [states, stuck, disks.summary, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
     if (this.#judged?.hints !== hints || clock.monotonicMs() >= this.#judged.untilMs) {
-      const findings = findingsOf((await poolProblems(this.#pool, { commits, job: this.#job() })).problems);
+      const findings = findingsOf((await poolProblems(this.#pool, { commits, job, waits })).problems);
       this.#judged = { hints, findings, untilMs: clock.monotonicMs() + agesMsMax[findings.length === 0 ? "well" : "troubled"] };
     }
     return this.#judged.findings;

@@ -8,7 +8,7 @@
 import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
-import type { NodeBook, ServingCalls, SpreadingKeeper } from "@cfs/cluster";
+import type { NodeBook, NodeReports, ServingCalls, SpreadingKeeper } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { memberNamed } from "@cfs/drives";
@@ -50,6 +50,7 @@ import { tenantCalls } from "./tenant-calls.ts";
 import type { TenantCallsParts } from "./tenant-calls.ts";
 import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
+import { withQueues } from "./worker-health.ts";
 
 export interface AdminParts
   extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
@@ -62,6 +63,7 @@ export interface AdminParts
     RestoredSettingsPorts &
     Ports<"feed" | "workers" | "overview" | "inspection" | "allShards" | "budget" | "scrubLedger" | "comparer" | "checker" | "paths">;
   readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
+  readonly reports: FileInfoParts["reports"] & EncryptionParts["reports"] & Pick<NodeReports, "workWaits">;
   readonly policies: Policies;
   readonly lists: LongLists;
   readonly scrubs: ScrubRuns;
@@ -150,7 +152,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       const { moveBytes, reencodeBytes } = await parts.spreading.rebalance();
       return { remainingBytes: moveBytes + reencodeBytes };
     },
-    workerList: () => engine.workers.everywhere(),
+    workerList: async () => withQueues(await engine.workers.everywhere(), parts.reports.workWaits),
     workerStart: async ({ name }) => ({ nodes: await engine.workers.startEverywhere(name) }),
     trustChange: async ({ command: bytes }) => {
       const command = decodeCommand(bytes);

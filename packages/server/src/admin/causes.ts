@@ -107,6 +107,23 @@ class Causes {
     return /^(the bucket is .* behind|no upload)/.test(text) ? saying(/^(the S3 tier|no upload)/) : undefined;
   }
 
+  /** Only its error tells whether a worker is stuck for a cause that has a warning. */
+  #parentOfStuck({ subject, text }: Reason): Reason | undefined {
+    const [name = "", , , server = ""] = subject.split(" ");
+    const code = /: ([A-Z_]{2,}): /.exec(text)?.[1];
+    const isWaiting = code === undefined || ["UNREACHABLE", "TIMED_OUT", "AGAIN"].includes(code);
+    const outage = name.startsWith("tier-")
+      ? this.#all("tier").find((one) => /^(the S3 tier does not|no upload)/.test(one.text))
+      : undefined;
+    const silent = this.#all("drives-silent", "server-silent").find((one) => this.#serverOf(one) === Number(server));
+    const wait = isWaiting ? (this.#first("no-majority", "no-coordinator", "shards-dark") ?? silent) : undefined;
+    const absent = isWaiting && code !== undefined ? this.#first("server-down") : undefined;
+    const space = code === "NO_SPACE" || name === "journal" ? this.#first("space-full", "reserve-used") : undefined;
+    const repair = name === "repairer" ? this.#first("repair-failed") : code === "CORRUPT" ? this.#first("state-damaged") : undefined;
+    // One cause often stops the same worker on all servers.
+    return outage ?? wait ?? absent ?? space ?? repair ?? this.#all("worker-stuck").find((one) => one.subject.startsWith(`${name} `));
+  }
+
   #parentOf(one: Reason): Reason | undefined {
     switch (one.code) {
       case "server-down":
@@ -158,6 +175,8 @@ class Causes {
       case "state-damaged":
       case "repair-failed":
         return this.#first(one.code);
+      case "worker-stuck":
+        return this.#parentOfStuck(one);
       case "tier":
         return this.#parentOfTier(one);
       default:

@@ -221,3 +221,22 @@ test("each reason about a drive names its disk, and one fault is one cause", () 
   );
   expect(named.join(" ")).toBe("lost:A -failing:A failing:B hot:C -hot:D full:C retired:E worn:D -draining:B slow:C");
 });
+
+test("stuck work warns on any server, and stands beneath another warning only if its error points there", () => {
+  const wait = { name: "packer", task: "", waitedMs: 60_000, isStuck: true, error: "NO_SPACE: no inode" };
+  const causesOf = (facts: Partial<HealthFacts>): unknown[] =>
+    judgeHealth({ ...well, ...facts }).reasons.flatMap(({ code, subject, cause }) => (code === "worker-stuck" ? [[subject, cause]] : []));
+  expect(judgeHealth({ ...well, workWaits: [{ ...wait, node: 2, isStuck: false }] }).level).toBe("ok");
+  expect(judgeHealth({ ...well, workWaits: [{ ...wait, node: 2 }] }).warnings).toEqual([
+    "the worker packer of server 2 is stuck for 1 min 00 s: NO_SPACE: no inode; see: cfs admin workers",
+  ]);
+  expect(causesOf({ workWaits: [3, 2].map((node) => ({ ...wait, node })) })).toEqual([
+    ["packer of server 2", "worker-stuck packer of server 2"],
+    ["packer of server 3", "worker-stuck packer of server 2"],
+  ]);
+  const workWaits = [wait, { ...wait, name: "reclaimer", error: "IO: no punch" }].map((one) => ({ ...one, node: 1 }));
+  expect(causesOf({ workWaits, availableBytes: 0 })).toEqual([
+    ["packer of server 1", "space-full"],
+    ["reclaimer of server 1", ""],
+  ]);
+});

@@ -23,8 +23,10 @@ import { lineOf, reason, reasonOfLine } from "./reasons.ts";
 import type { NamedDrive, ReasonCode } from "./reasons.ts";
 import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
 import type { TenantFigures } from "./tenant-health.ts";
+import { workerReasons } from "./worker-health.ts";
+import type { WorkerFacts } from "./worker-health.ts";
 
-export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "darkServers"> {
+export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts, "self" | "darkServers"> {
   readonly encryption?: readonly Pick<DriveEncryption, "state" | "keyIds">[];
   /** Drives of the cluster's table that hold data or should. */
   readonly drives: readonly (DiskFacts & {
@@ -63,7 +65,6 @@ export interface HealthFacts extends ClusterFacts, Pick<CauseFacts, "self" | "da
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
-  readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   /** Of each server that serves. */
   readonly scrubs?: readonly Pick<ScrubFigures, "ageMs" | "isOverdue">[];
   readonly differingReplicas?: readonly DifferingReplica[];
@@ -189,16 +190,6 @@ export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
   });
 }
 
-export function workerReasons(stopped: NonNullable<HealthFacts["stoppedWorkers"]>): Reason[] {
-  return stopped.map(({ node, name }) => {
-    const subject = `${name} of server ${node}`;
-    return reason("worker-stopped", `the worker ${subject} is stopped after a defect of cfs`, {
-      subject,
-      advice: "see: cfs admin workers",
-    });
-  });
-}
-
 function scrubReasons({ scrubs = [] }: HealthFacts): Reason[] {
   const ages = scrubs.filter(({ isOverdue }) => isOverdue).map(({ ageMs }) => ageMs);
   if (ages.length === 0) return [];
@@ -235,7 +226,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
   const found = [
     ...driveReasons(facts.drives),
     ...diskReasons(facts.drives, facts.leftDrives),
-    ...workerReasons(facts.stoppedWorkers ?? []),
+    ...workerReasons(facts),
     ...clusterWarnings(facts),
   ];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {

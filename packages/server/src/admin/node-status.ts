@@ -204,6 +204,7 @@ export class NodeStatus {
       numberReasons: numberReasons(numberShares(engine)),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
+      workWaits: reports.workWaits,
       scrubs: summaries.flatMap(({ scrub }) => scrub ?? []),
       differingReplicas: summaries.flatMap(({ differingReplicas = [] }) => differingReplicas),
       repairQueued: counts.repairQueued,

@@ -6,12 +6,14 @@
  */
 import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
 import { isDefect } from "@cfs/core";
+import type { WorkWait } from "@cfs/core";
 import type { Handlers } from "@cfs/rpc";
 import { withCauses } from "./causes.ts";
 import { diskReasons } from "./disk-health.ts";
-import { driveReasons, healthOf, workerReasons } from "./health.ts";
+import { driveReasons, healthOf } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
+import { workerReasons } from "./worker-health.ts";
 
 export interface OwnFacts {
   readonly self: number;
@@ -21,6 +23,7 @@ export interface OwnFacts {
   readonly nodes: () => readonly Pick<Node, "number" | "address" | "state">[];
   readonly drives: HealthFacts["drives"];
   readonly stoppedWorkers: readonly string[];
+  readonly waits: () => readonly WorkWait[];
   /** Why the node cannot go on, or null. */
   readonly fatal: string | null;
 }
@@ -35,8 +38,12 @@ export function noMajority(lost: string): Reason {
 }
 
 /** For a node that does not coordinate, or has lost its majority. */
-export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, stoppedWorkers, fatal }: OwnFacts): Health {
-  const own = [...driveReasons(drives), ...diskReasons(drives), ...workerReasons(stoppedWorkers.map((name) => ({ node: self, name })))];
+export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, stoppedWorkers, waits, fatal }: OwnFacts): Health {
+  const workers = {
+    stoppedWorkers: stoppedWorkers.map((name) => ({ node: self, name })),
+    workWaits: waits().map((wait) => ({ ...wait, node: self })),
+  };
+  const own = [...driveReasons(drives), ...diskReasons(drives), ...workerReasons(workers)];
   if (fatal !== null) own.unshift(reason("server-stopped", `this server has stopped: ${fatal}`));
   if (lostMajority === null && hasCoordinator) return healthOf(own);
   const down = nodes()

@@ -1,6 +1,6 @@
 /** The calls that dashboards repeat, and that need answers of all servers (shared-round.ts). */
 import type { SpaceTrend, Wait } from "@cfs/api";
-import type { ServingCalls } from "@cfs/cluster";
+import type { NodeReports, ServingCalls } from "@cfs/cluster";
 import type { Clock } from "@cfs/core";
 import type { Ports } from "@cfs/engine";
 import { encryptionOf } from "./encryption-calls.ts";
@@ -8,8 +8,10 @@ import type { EncryptionParts } from "./encryption-calls.ts";
 import type { NodeStatus } from "./node-status.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import type { Waits } from "./waits.ts";
+import { withQueues } from "./worker-health.ts";
 
-export interface PolledParts extends Pick<EncryptionParts, "drives" | "reports"> {
+export interface PolledParts extends Pick<EncryptionParts, "drives"> {
+  readonly reports: NodeReports;
   readonly engine: Ports<"shards" | "table" | "sessions" | "workers">;
   readonly status: NodeStatus;
   readonly waits: Waits;
@@ -22,7 +24,7 @@ type Polled = Pick<ServingCalls, "status" | "clientList" | "workerList" | "encry
 export function withSharedPolls<Calls extends Polled>(calls: Calls, parts: PolledParts): Calls {
   const { engine, status, clock } = parts;
   const waitRounds = new SharedRound(clock, () => parts.waits.report());
-  const workerRounds = new SharedRound(clock, () => engine.workers.everywhere());
+  const workerRounds = new SharedRound(clock, async () => withQueues(await engine.workers.everywhere(), parts.reports.workWaits));
   const recentWaits = async (): Promise<readonly Wait[]> => (await waitRounds.recent()) ?? [];
   const polled: Polled = {
     status: async (request, context) => {

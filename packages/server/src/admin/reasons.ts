@@ -40,7 +40,7 @@ export type ReasonCode =
   | "replica-differs" | "numbers-low" | "writers-wait"
   | "time-jumped" | "clock-wrong" | "notice-fails" | "notices-not-restored"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
-  | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
+  | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "worker-stuck" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "discard-waits" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "server-overloaded" | "mixed-releases" | "in-epochs" | "upgrade-unfinished" | "upgrade-held"
   | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
@@ -161,6 +161,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "state-copies": { level: "warning", page: fails, command: drives },
   "no-issuer": { level: "warning", page: "security.md#back-up-the-authority", command: nodes, story: lasting("a server can issue certificates again") },
   "worker-stopped": { level: "warning", page: "workers.md#after-a-defect", command: "cfs admin workers", story: sudden("the worker % is not stopped any more") },
+  "worker-stuck": { level: "warning", page: "workers.md#stuck-work", command: "cfs admin workers", story: unless(lasting("the worker % is not stuck any more"), "shards-dark") },
   "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
   "schedule": { level: "warning", page: "snapshots.md#schedules", command: "cfs admin snapshot schedule --list", story: lasting("no schedule of snapshots fails any more") },
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },

@@ -8,7 +8,7 @@ import { createHash, randomBytes } from "node:crypto";
 import type { WebhookInfo } from "@cfs/api";
 import { BackOff, CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { changeFeedIn, shownName } from "@cfs/engine";
+import { changeFeedIn, noteProgress, shownName } from "@cfs/engine";
 import type { Port, Ports } from "@cfs/engine";
 import { webhooksMax } from "@cfs/namespace";
 import type { Webhook } from "@cfs/namespace";
@@ -77,6 +77,10 @@ export class Webhooks {
       task: "sends the feed of changes to the webhooks",
       intervalMs: 250,
       step: () => this.#step(),
+      queue: () =>
+        [...this.#senders.values()].flatMap(({ hook, pending, error }) =>
+          error === "" ? [] : { id: pending, error: `${hook.name}: ${error}` },
+        ),
       close: async () => void (await Promise.all([...this.#senders.values()].map(stop))),
     });
     this.#worker.start();
@@ -146,6 +150,7 @@ export class Webhooks {
     while (!signal.aborted) {
       if (sender.pending === null) {
         const page = await engine.feed.watch({ caller: root, path: hook.path, since: sender.position }, { waitMs: 500, eventsMax });
+        noteProgress();
         const lines = linesOfPage(page);
         const { events: notices, done } = this.#parts.notices.waitingFor(hook.name, shownName(hook.path), eventsMax - page.events.length);
         const events = [...lines, ...notices];

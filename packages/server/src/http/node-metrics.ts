@@ -3,7 +3,7 @@ import type { IndexState } from "@cfs/api";
 import { ownVersion, stretchOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { DriveSet, OwnDisks, OwnEncryption } from "@cfs/drives";
-import { MetricSet } from "@cfs/metrics";
+import { addWorkMetrics, MetricSet } from "@cfs/metrics";
 import { addNoticeMetrics } from "@cfs/notices";
 import type { Notifier } from "@cfs/notices";
 import type { Relay } from "@cfs/rpc";
@@ -14,7 +14,7 @@ import { addDiskMetrics } from "./disk-metrics.ts";
 
 export interface NodeMetricsParts extends MemoryParts {
   readonly identity: { readonly node: number; readonly clusterId: string };
-  readonly clock: Pick<Clock, "patience">;
+  readonly clock: Pick<Clock, "patience" | "watches">;
   /** As /healthz judges it. */
   readonly isAvailable: () => boolean;
   readonly isCoordinating: () => boolean;
@@ -49,6 +49,7 @@ export class NodeMetrics {
     set.addProcess();
     this.#addState();
     this.#addMemory();
+    addWorkMetrics(set, () => parts.clock.watches?.waits ?? []);
     addNoticeMetrics(set, parts.notifier);
     addDiskMetrics(set, () => parts.upkeep.disks.registry.of(parts.identity.node));
     set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));

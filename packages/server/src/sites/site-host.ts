@@ -7,7 +7,7 @@
  */
 import type { Reason, SiteInfo } from "@cfs/api";
 import { BackOff, callOn, CfsError, pause, Serial, waitAtMost, withinMemory } from "@cfs/core";
-import type { Address, ClientId, Clock, Logger } from "@cfs/core";
+import type { Address, ClientId, Clock, Logger, WaitingWork } from "@cfs/core";
 import { Child } from "@cfs/core/child";
 import type { ChildProgram } from "@cfs/core/child";
 import { isPassing } from "@cfs/engine";
@@ -92,6 +92,15 @@ export class SiteHost {
     const problem = dark === undefined ? this.#failure : `shard ${dark} lacks a majority; start the servers that are down`;
     const failed = problem === "" ? {} : ({ state: "stuck", problem } as const);
     return (this.#book?.all ?? []).map((pair) => siteInfo(pair, { ...(this.#reports.get(pair.id) ?? firstReport), ...failed }));
+  }
+
+  /** A replicator that has failed has a warning of its own. */
+  get waiting(): WaitingWork[] {
+    if (this.#failure !== "" || this.#book?.engine.shards.team.isWhole !== true) return [];
+    return this.#book.all.flatMap(({ id, path }) => {
+      const work = this.#reports.get(id)?.work;
+      return work === undefined ? [] : { id: `${id} ${work.progress}`, cause: `${path}: ${work.cause || "its round does not go on"}` };
+    });
   }
 
   get reasons(): Reason[] {

@@ -42,7 +42,7 @@ export function siteReasons(site: Facts): Reason[] {
   return found;
 }
 
-export function siteInfo(pair: Pair, report: Report): SiteInfo {
+export function siteInfo(pair: Pair, { work: _, ...report }: Report): SiteInfo {
   const { path, role, peerClusterId, users, groups } = pair;
   const address = pair.conduit || pair.listen || pair.addresses.join();
   const texts = { peerPath: shownText(pair.peerPath), problem: shownText(report.problem) };

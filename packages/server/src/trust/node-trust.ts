@@ -133,7 +133,11 @@ export class NodeTrust {
     const place = { ...options, file: options.authoritySecret };
     this.logins = new LoginDesk({ ...parts, cluster, audit, check: this.check, place });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
-    const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };
+    const admissions = {
+      intervalMs: admitEveryMs,
+      failure: "the user who runs this server got no certificate for cfs admin",
+      stuckBy: "nothing",
+    } as const;
     this.#admissions = new Periodic({ ...parts, logger: sparingLogger(parts.logger, parts.clock) }, admissions, () =>
       this.#admitOperator(this.#rpc === null ? [] : localNames(this.#rpc.address)),
     );

@@ -35,6 +35,8 @@ export interface SharedParts {
 const intervalMs = 1_000;
 const linkWaitMs = 5_000;
 const rateWindowMs = 5_000;
+/** Greetings alone make less traffic. */
+const busyBytesPerSec = 2_048;
 
 function problemText({ code, text, details }: CfsError, where: string, lastResort?: string): string {
   const cures: Partial<Record<string, string>> = {
@@ -58,6 +60,7 @@ export class SharedDirectory {
   #pair: Pair;
   #verifying: AbortController | null = null;
   #isLeaving = false;
+  #turnCount = 0;
   /** A new replica needs a moment to find it, and a promotion has to name it. */
   #snapshot = "";
   #counts: readonly { readonly atMs: number; readonly bytes: number }[] = [];
@@ -111,7 +114,10 @@ export class SharedDirectory {
         this.#mustRun();
         return this.#link.call(request).finally(() => connected.remote.checkLeases());
       },
-      turn: () => setImmediate().then(() => connected.remote.checkLeases()),
+      turn: () => {
+        this.#turnCount++;
+        return setImmediate().then(() => connected.remote.checkLeases());
+      },
       onConflict: (conflict) => void host.conflicts(id, [conflict], true).catch(fail),
       clock,
       logger,
@@ -251,8 +257,14 @@ export class SharedDirectory {
     this.#counts = [...this.#counts.filter(({ atMs, bytes }) => atMs > now.atMs - rateWindowMs && bytes <= now.bytes), now];
     if (status.snapshot !== null || status.phase !== "starting") this.#snapshot = status.snapshot ?? "";
     const [first = now] = this.#counts;
+    const state = this.#hold ?? this.#stateOf(status);
+    const currentBytesPerSec = Math.round((1000 * (now.bytes - first.bytes)) / Math.max(1000, now.atMs - first.atMs));
+    // The turns of steps that fail again and again are no progress.
+    const progress = `${status.round} ${status.receivedBytes + status.sentBytes} ${status.problem === null ? this.#turnCount : ""}`;
+    const isDue = ["syncing", "synced"].includes(state.state) && this.#verifying === null && currentBytesPerSec < busyBytesPerSec;
     return {
-      ...(this.#hold ?? this.#stateOf(status)),
+      ...state,
+      ...(isDue && { work: { progress, cause: status.problem?.message ?? "" } }),
       lagSeconds: this.#pair.invitation === null ? Math.max(0, Math.floor(status.lagMs / 1000)) : 0,
       lagBytes: Math.max(0, status.lagBytes),
       conflictCount: status.conflictCount,
@@ -263,7 +275,7 @@ export class SharedDirectory {
       bytesPerSec: this.#link.isUp ? traffic.bytesPerSec : this.#pair.bytesPerSec,
       sentBytes,
       receivedBytes,
-      currentBytesPerSec: Math.round((1000 * (now.bytes - first.bytes)) / Math.max(1000, now.atMs - first.atMs)),
+      currentBytesPerSec,
     };
   }
 

@@ -42,6 +42,8 @@ export class Bucket {
   keyring: Keyring;
   /** Is called before each attempt of a PUT or a DELETE, and throws to forbid it. */
   mustOwn: () => Promise<void> = () => Promise.resolve();
+  /** Is called after each request that the store has carried out. */
+  onAnswer: () => void = () => undefined;
   uploadedBytes = 0;
   downloadedBytes = 0;
 
@@ -60,6 +62,7 @@ export class Bucket {
   async get<Result>(key: string, verify: (bytes: Uint8Array) => Result, range?: ByteRange): Promise<Result | null> {
     for (let attempt = 1; ; attempt++) {
       const bytes = await this.reads.run(() => this.store.get(key, range));
+      this.onAnswer();
       if (bytes === null) return null;
       this.downloadedBytes += bytes.length;
       try {
@@ -84,6 +87,7 @@ export class Bucket {
     // The first call can send a knock, which must not wait for this request in the breaker.
     await this.mustOwn();
     await breaker.run(() => this.mustOwn().then(request));
+    this.onAnswer();
   }
 
   /** Whether the object exists, and has at least this size. */
@@ -93,7 +97,14 @@ export class Bucket {
 
   /** A listing proves nothing: it may lack objects. `read` can get several, if they break. */
   list<Result>(prefix: string, read: (objects: AsyncIterable<ListedObject>) => Promise<Result>): Promise<Result> {
-    return this.#briefly(() => read(this.store.list(prefix)));
+    return this.#briefly(() => read(this.#listed(prefix)));
+  }
+
+  async *#listed(prefix: string): AsyncGenerator<ListedObject> {
+    for await (const object of this.store.list(prefix)) {
+      this.onAnswer();
+      yield object;
+    }
   }
 
   /** The first request, for which a person waits: a wrong address fails soon. */

@@ -4,6 +4,7 @@
  */
 import { CfsError, inParallel, pause, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import { noteProgress } from "@cfs/engine";
 import type { Shards } from "@cfs/engine";
 import { isCacheOnly } from "@cfs/namespace";
 import type { BlobCopy, Segment } from "@cfs/namespace";
@@ -173,6 +174,8 @@ export class Uploader {
     const { clock } = this.#tier;
     for (; ; await pause(clock, lookMs / 5)) {
       check();
+      // A wait for the rate is no hang.
+      noteProgress();
       const limit = this.#tier.settings.options.uploadBytesPerSecond || Number.POSITIVE_INFINITY;
       const costMs = (bytes * 1000) / (this.#isForegroundBusy() && isPolite?.() === true ? Math.min(limit, politeBytesPerSecond) : limit);
       const nowMs = clock.monotonicMs();

@@ -8,6 +8,7 @@
  */
 import type { TierStatus } from "@cfs/api";
 import { assert, earliestMs, inParallel, latestMs } from "@cfs/core";
+import { excused } from "@cfs/engine";
 import type { CfsError } from "@cfs/core";
 import { blobKey } from "../bucket/blob.ts";
 import type { Head } from "../bucket/catalog.ts";
@@ -50,7 +51,7 @@ export class Collector {
   async round(isRegular = true): Promise<boolean> {
     const [node, { tier }] = [this.#node, this.#node];
     const { team } = tier.engine.shards;
-    if (this.#sets.head === null) await this.#sets.sync();
+    if (this.#sets.head === null) await excused(this.#sets.sync());
     const foreignSet = this.#sets.head?.foreignSet ?? 0;
     const ledger = await Ledger.open(tier.bucket, tier.host.clusterId, foreignSet);
     const patrol = new Patrol(node, ledger, this.#blobsPerPage);
@@ -59,12 +60,12 @@ export class Collector {
     const listed = streams && (await patrol.tryList("meta/", (objects) => streams.read(objects)));
     const tasksPerNode = Math.ceil(this.#blobsPerPage / Math.sqrt(team.nodes.length));
     const tasks = tier.hasQueues ? await node.callsOf.everywhere((calls) => calls.tierLeftBlobs([], tasksPerNode)) : [];
-    const uses = await askUses(node, patrol.question);
+    const uses = await excused(askUses(node, patrol.question));
     // Until the first pass has ended, each page of them would cost a walk.
     const left = uses.isListed ? tasks.flat().filter(({ name }) => !uses.open.has(blobKey(name))) : [];
     const verdicts = await judge(node, new Set([...(await patrol.suspects(uses)), ...left.map(({ name }) => name).filter(isBlob)]), uses);
     // This set is cut after the verdicts, so it uses no blob that they call unused.
-    await this.#sets.sync();
+    await excused(this.#sets.sync());
     await tier.mustOwn();
     await tier.engine.shards.first.confirm();
     team.mustLast();
@@ -164,7 +165,7 @@ export class Collector {
       (id) => node.ownerOf(id),
     );
     const blobs = thin.map(([blob]) => blob);
-    await node.callsOf.everywhere((calls, number) => calls.tierCompact(blobs, areKnown ? (ids.get(number) ?? []) : null));
+    await excused(node.callsOf.everywhere((calls, number) => calls.tierCompact(blobs, areKnown ? (ids.get(number) ?? []) : null)));
   }
 }
 

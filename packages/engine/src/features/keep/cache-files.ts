@@ -13,6 +13,7 @@ import type { CallsOf } from "../../shards/team.ts";
 import type { ShardTrail } from "./cache-trails.ts";
 import { changeKeepIn } from "./kept-directories.ts";
 import type { ServerLeases } from "./server-leases.ts";
+import { noteSetback } from "../../shards/workers/worker-guard.ts";
 
 export interface CacheFilesParts {
   readonly shards: Shards;
@@ -123,6 +124,7 @@ export class CacheFiles {
       } catch (reason) {
         // A mount keeps a lease there. The files of other directories can go meanwhile.
         if (CfsError.from(reason).code !== "BUSY") throw reason;
+        noteSetback(reason);
       }
     }
     return removed;

@@ -3,7 +3,7 @@
  * A record that a shard has in its cache does not count. Unlike time, the count shows on any
  * machine whether work grows with what is stored.
  */
-import { currentWorker } from "./worker-guard.ts";
+import { currentWorker, noteProgress } from "./worker-guard.ts";
 
 export class RecordReads {
   #total = 0;
@@ -21,6 +21,8 @@ export class RecordReads {
   note(count: number): void {
     this.#total += count;
     const worker = currentWorker();
-    if (worker !== null) this.#byWorker.set(worker, this.of(worker) + count);
+    if (worker === null) return;
+    this.#byWorker.set(worker, this.of(worker) + count);
+    noteProgress();
   }
 }

@@ -6,21 +6,59 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CfsError, defects, isDefect } from "@cfs/core";
+import type { Attempt, WorkWatch, WorkWatches } from "@cfs/core";
 
-/** Timers that work has set inherit its context, so the name is taken out when the work ends. */
-const context = new AsyncLocalStorage<{ worker: string | null }>();
+/** One piece of the work of a worker. */
+export interface Piece {
+  readonly worker: string;
+  readonly attempt?: Attempt | undefined;
+  readonly onSetback?: (error: CfsError) => void;
+}
+
+/** Timers that work has set inherit its context, so the piece is taken out when the work ends. */
+const context = new AsyncLocalStorage<{ piece: Piece | null }>();
 
 /** Null outside of all workers. */
 export function currentWorker(): string | null {
-  return context.getStore()?.worker ?? null;
+  return context.getStore()?.piece?.worker ?? null;
+}
+
+/** Shows that the present work does not hang. These three do nothing outside of all workers. */
+export function noteProgress(): void {
+  context.getStore()?.piece?.attempt?.advance();
+}
+
+/** For a failure that the present work does not throw, because it goes on with other items. */
+export function noteSetback(reason: unknown): void {
+  context.getStore()?.piece?.onSetback?.(CfsError.from(reason));
+}
+
+/** For a wait by design: for a rate, or for other work that has a watch of its own. */
+export function excused<Result>(wait: Promise<Result>): Promise<Result> {
+  const end = excuse();
+  wait.then(end, end);
+  return wait;
+}
+
+/** As `excused`, until the result is called. */
+export function excuse(): () => void {
+  return context.getStore()?.piece?.attempt?.excuse() ?? (() => undefined);
 }
 
 export class WorkerGuard {
   readonly #stopped: Map<string, string>;
   readonly #forget: (worker: string) => Promise<void>;
+  readonly #watches: WorkWatches | undefined;
+  /** By worker. */
+  readonly #shares = new Map<string, WorkWatch>();
 
   /** `stopped` has the defect of each worker. `forget` removes one from where a start reads it. */
-  constructor(stopped: ReadonlyMap<string, string> = new Map(), forget: (worker: string) => Promise<void> = () => Promise.resolve()) {
+  constructor(
+    stopped: ReadonlyMap<string, string> = new Map(),
+    forget: (worker: string) => Promise<void> = () => Promise.resolve(),
+    watches?: WorkWatches,
+  ) {
+    this.#watches = watches;
     this.#stopped = new Map(stopped);
     this.#forget = forget;
   }
@@ -29,10 +67,20 @@ export class WorkerGuard {
     return this.#stopped;
   }
 
-  /** Also for the share of a worker that another node asks of this one. */
-  async run<Result>(worker: string, work: () => Result | Promise<Result>): Promise<Result> {
+  /** For the share of a worker that some node asks of this one. That node notes a failure. */
+  run<Result>(worker: string, work: () => Result | Promise<Result>): Promise<Result> {
+    const watch = this.#shares.get(worker) ?? this.#watches?.add({ name: worker, task: "works for the server that has this worker" });
+    if (watch !== undefined) this.#shares.set(worker, watch);
+    const attempt = watch?.begin();
+    const running = this.runPiece({ worker, attempt }, work);
+    if (attempt !== undefined) running.then(attempt.end, attempt.end);
+    return excused(running);
+  }
+
+  async runPiece<Result>(piece: Piece, work: () => Result | Promise<Result>): Promise<Result> {
+    const { worker } = piece;
     if (this.#stopped.has(worker)) throw new CfsError("IO", `the worker ${worker} is stopped after a defect; see: cfs admin workers`);
-    const own: { worker: string | null } = { worker };
+    const own: { piece: Piece | null } = { piece };
     return context.run(own, async () => {
       try {
         return await work();
@@ -41,7 +89,7 @@ export class WorkerGuard {
         if (isDefect(reason)) defects.onDefect?.(reason);
         throw reason;
       } finally {
-        own.worker = null;
+        own.piece = null;
       }
     });
   }

@@ -1,19 +1,20 @@
-import { CfsError, defects, silentLogger } from "@cfs/core";
+import { CfsError, defects, silentLogger, WorkWatches } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { Scheduler } from "./scheduler.ts";
-import { currentWorker, WorkerGuard } from "./worker-guard.ts";
+import { currentWorker, excused, noteProgress, noteSetback, WorkerGuard } from "./worker-guard.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerPlan } from "./worker.ts";
 
 function workerOf(plan: Pick<WorkerPlan, "step" | "progress">, guard = new WorkerGuard()) {
   const clock = new ManualClock();
   const shards = { team: { isOver: false, isWhole: true } };
+  const watches = new WorkWatches(clock);
   const worker = new Worker(
-    { guard, shards, scheduler: new Scheduler(clock), clock, logger: silentLogger },
+    { guard, shards, watches, scheduler: new Scheduler(clock), clock, logger: silentLogger },
     { name: "mover", task: "moves", intervalMs: 100, ...plan },
   );
-  return { clock, worker, shards };
+  return { clock, worker, shards, watches };
 }
 
 async function runFor(clock: ManualClock, ms: number): Promise<void> {
@@ -85,6 +86,54 @@ test("a stopped worker does nothing, for no node, until it is released", async (
   await runFor(clock, 300);
   expect(count).toBe(3);
   await worker.close();
+});
+
+test("a worker that swallows its errors and looks idle in between is stuck, also after the next roster", async () => {
+  let count = 0;
+  const { clock, worker, shards, watches } = workerOf({
+    step: () => void (count++ % 200 === 0 && noteSetback(new CfsError("IO", "no punch"))),
+  });
+  worker.start();
+  await runFor(clock, 50_000);
+  expect([worker.report.state, watches.waits]).toMatchObject(["WORKER_IDLE", [{ isStuck: true, error: "IO: no punch" }]]);
+  shards.team = { isOver: false, isWhole: true };
+  await runFor(clock, 20_000);
+  expect(watches.waits).toMatchObject([{ isStuck: true }]);
+  await worker.close();
+  expect(watches.waits).toEqual([]);
+});
+
+test("the failures of a rolling restart do not add up", () => {
+  const { clock, worker, shards, watches } = workerOf({ step: () => "done" });
+  for (let server = 0; server < 6; server++, clock.advance(25_000)) {
+    worker.noteFailure(new CfsError("UNREACHABLE", "a server has left"));
+    shards.team = { isOver: false, isWhole: true };
+    expect(watches.waits).toMatchObject([{ isStuck: false }]);
+  }
+});
+
+test("a long step is stuck only where it neither shows progress nor waits by design", async () => {
+  const { clock, worker, watches } = workerOf({ step: () => "done" });
+  const after = async (ms: number): Promise<boolean> => (clock.advance(ms), watches.waits.some(({ isStuck }) => isStuck));
+  await worker.run(async () => {
+    expect(await after(170_000)).toBe(false);
+    noteProgress();
+    expect(await after(170_000)).toBe(false);
+    expect(await excused(Promise.resolve().then(() => after(3_600_000)))).toBe(false);
+    expect(await after(180_000)).toBe(true);
+  });
+  expect(await after(0)).toBe(false);
+});
+
+test("the share that a node does for the worker of another one is watched", async () => {
+  const clock = new ManualClock();
+  const [watches, hang] = [new WorkWatches(clock), Promise.withResolvers<void>()];
+  const share = new WorkerGuard(new Map(), undefined, watches).run("tier-uploader", () => hang.promise);
+  clock.advance(180_000);
+  expect(watches.waits).toMatchObject([{ name: "tier-uploader", isStuck: true }]);
+  hang.resolve();
+  await share;
+  expect(watches.waits).toMatchObject([{ isStuck: false }]);
 });
 
 test("a pass that outlasts its roster is repeated, and an old failure does not show", async () => {

@@ -3,7 +3,7 @@
  */
 import type { ItemProgress, WorkerReport } from "@cfs/api";
 import { BackOff, CfsError, isDefect, progressOf, wallMs } from "@cfs/core";
-import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
+import type { Clock, Logger, PeriodicWork, Progress, WaitingWork, WorkWatch, WorkWatches } from "@cfs/core";
 import type { Team } from "../team.ts";
 import type { Walk } from "../walk/walk.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -13,6 +13,7 @@ export interface WorkerParts {
   readonly guard: WorkerGuard;
   readonly shards: { readonly team: Pick<Team, "isOver" | "isWhole"> };
   readonly scheduler: Scheduler;
+  readonly watches: WorkWatches;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -22,7 +23,7 @@ export interface WorkerPlan {
   readonly name: string;
   /** What it does, for people: "frees what nobody needs". */
   readonly task: string;
-  /** Between two steps. A failure doubles it. */
+  /** Between two steps. Failures double a short one, and cut a long one. */
   readonly intervalMs: number;
   /** "done": the worker rests until something starts it again. */
   readonly step: PeriodicWork;
@@ -40,6 +41,10 @@ export interface WorkerPlan {
   readonly items?: () => ItemProgress | null;
   /** Jobs that have not ended, where the work has no size in bytes. */
   readonly waitingCount?: () => number;
+  /** Changes with progress that none of the figures above shows. */
+  readonly doneCount?: () => number;
+  /** What is due, where steps can end well although it stays. */
+  readonly queue?: () => Iterable<WaitingWork>;
   /** The worker reports its progress, and closes it. */
   readonly walk?: Walk;
   /** True while failures have a cause that the log has told already. */
@@ -49,12 +54,15 @@ export interface WorkerPlan {
 }
 
 const pauseMsMax = 5_000;
+/** So the watch learns soon whether a failure lasts. */
+const retryMsMax = 20_000;
 
 export class Worker {
   readonly name: string;
   readonly #parts: WorkerParts;
   readonly #plan: WorkerPlan;
   readonly #pauses: BackOff;
+  readonly #watch: WorkWatch;
   #next: { readonly dueMs: number; readonly cancel: () => void } | null = null;
   #running: Promise<void> | null = null;
   /** The roster under which the running step began. */
@@ -66,7 +74,7 @@ export class Worker {
   #busySinceMs = 0;
   #busyMs = 0;
   #failureCount = 0;
-  #last: { readonly error: string; readonly timeMs: number } | null = null;
+  #last: { readonly error: string; readonly timeMs: number; readonly team: object } | null = null;
   /** A failure counts only under its roster, because its shard may have left since. */
   #failedUnder: WorkerParts["shards"]["team"] | null = null;
   isClosed = false;
@@ -76,6 +84,13 @@ export class Worker {
     this.#parts = parts;
     this.#plan = plan;
     this.#pauses = new BackOff(plan.intervalMs, Math.max(plan.intervalMs, pauseMsMax));
+    const { name, task, progress, items, walk, doneCount, queue } = plan;
+    this.#watch = parts.watches.add({
+      name,
+      task,
+      doneCount: () => (progress?.().doneBytes ?? 0) + (items?.()?.doneCount ?? 0) + (walk?.doneCount ?? 0) + (doneCount?.() ?? 0),
+      queue: () => (this.isStopped || this.#waitsForShards ? [] : (queue?.() ?? [])),
+    });
   }
 
   get intervalMs(): number {
@@ -129,7 +144,7 @@ export class Worker {
   async #step(): Promise<void> {
     const result = await this.run(this.#plan.step);
     if (!this.#isFailing) this.#pauses.reset();
-    const pauseMs = this.#pauses.next();
+    const pauseMs = Math.min(this.#pauses.next(), this.#isFailing ? retryMsMax : Infinity);
     this.#running = null;
     this.#team = null;
     if (result !== "done" || this.#resumeMs !== null) this.start(this.#resumeMs ?? pauseMs);
@@ -146,8 +161,9 @@ export class Worker {
     const { team } = this.#parts.shards;
     const failuresBefore = this.#failureCount;
     if (this.#busyCount++ === 0) this.#busySinceMs = clock.monotonicMs();
+    const attempt = this.#watch.begin();
     try {
-      const result = await guard.run(this.name, work);
+      const result = await guard.runPiece({ worker: this.name, attempt, onSetback: (error) => this.noteFailure(error) }, work);
       if (this.#failureCount === failuresBefore) this.#failedUnder = null;
       return result;
     } catch (reason) {
@@ -160,18 +176,23 @@ export class Worker {
         logger.warn("a worker failed; the server tries again", { worker: this.name, reason: error.message });
       return undefined;
     } finally {
+      attempt.end();
       if (--this.#busyCount === 0) this.#busyMs += clock.monotonicMs() - this.#busySinceMs;
     }
   }
 
   /** For a failure that the work has dealt with by itself. */
   noteFailure(error: CfsError): void {
+    const { team } = this.#parts.shards;
+    // Each server that leaves can cause a failure, and those of a rolling restart must not add up.
+    if (this.#last?.team !== team && !this.#watch.wait.isStuck) this.#watch.forgetFailures();
+    this.#watch.fail(error.message);
     this.#failureCount++;
-    this.#failedUnder = this.#parts.shards.team;
-    this.#last = { error: error.message, timeMs: wallMs(this.#parts.clock) };
+    this.#failedUnder = team;
+    this.#last = { error: error.message, timeMs: wallMs(this.#parts.clock), team };
   }
 
-  get report(): Omit<WorkerReport, "node" | "readCount"> {
+  get report(): Omit<WorkerReport, "node" | "readCount" | "waitedMs" | "isStuck"> {
     const { guard, clock } = this.#parts;
     const { doneBytes = 0, remainingBytes = 0 } = this.#plan.progress?.() ?? {};
     const busyMs = this.#busyMs + (this.#busyCount > 0 ? clock.monotonicMs() - this.#busySinceMs : 0);
@@ -196,6 +217,7 @@ export class Worker {
 
   async close(): Promise<void> {
     this.isClosed = true;
+    this.#parts.watches.remove(this.#watch);
     this.#plan.walk?.close();
     this.#next?.cancel();
     await Promise.all([this.#running, this.#plan.close?.()]);

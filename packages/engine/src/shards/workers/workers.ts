@@ -2,7 +2,8 @@
  * The background workers of an engine and of its tier, and those of all nodes for the coordinator.
  */
 import type { WorkerListReply, WorkerReport } from "@cfs/api";
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, shownText, WorkWatches } from "@cfs/core";
+import type { WorkWait } from "@cfs/core";
 import type { Shards } from "../shards.ts";
 import type { Called } from "../team.ts";
 import type { RecordReads } from "./record-reads.ts";
@@ -12,9 +13,18 @@ import { Worker } from "./worker.ts";
 import type { WorkerParts, WorkerPlan } from "./worker.ts";
 
 interface WorkersCalls {
-  /** An older release does not count its walks, jobs and reads. */
-  workerReports(): readonly (Omit<WorkerReport, "walkedCount" | "waitingCount" | "readCount"> & { readonly serverReadCount?: number })[];
+  /** An older release does not count its walks, jobs, reads and waits. */
+  workerReports(): readonly (Omit<WorkerReport, "walkedCount" | "waitingCount" | "readCount" | "waitedMs" | "isStuck"> & {
+    readonly serverReadCount?: number;
+  })[];
   workerStart(name: string): Promise<boolean>;
+}
+
+/** The report of work that is known only by its wait. */
+export function reportOfWait(node: number, { name, task, waitedMs, isStuck, error }: WorkWait): WorkerReport {
+  const state = isStuck || error !== "" ? "WORKER_FAILING" : "WORKER_BUSY";
+  const counts = { failures: 0, lastErrorMs: 0, walkedCount: 0, waitingCount: 0, readCount: 0 };
+  return { node, name, task, state, progress: null, lastError: error, ...counts, waitedMs, isStuck };
 }
 
 export class Workers {
@@ -25,10 +35,10 @@ export class Workers {
   readonly #callsOf: (node: number) => Called<WorkersCalls>;
   #list: readonly Worker[] = [];
 
-  constructor(parts: Omit<WorkerParts, "scheduler" | "shards">, shards: Shards, reads: RecordReads) {
+  constructor(parts: Omit<WorkerParts, "scheduler" | "shards" | "watches">, shards: Shards, reads: RecordReads) {
     this.reads = reads;
     this.guard = parts.guard;
-    this.#parts = { ...parts, shards, scheduler: new Scheduler(parts.clock) };
+    this.#parts = { ...parts, shards, scheduler: new Scheduler(parts.clock), watches: parts.clock.watches ?? new WorkWatches(parts.clock) };
     this.#shards = shards;
     const workerReports: WorkersCalls["workerReports"] = () => this.reports.map((one) => ({ ...one, serverReadCount: reads.total }));
     // Not repeated, because a node of an older release never answers them.
@@ -51,14 +61,22 @@ export class Workers {
 
   /** Of this node. A worker can be stopped here although it runs on the coordinator now. */
   get reports(): readonly WorkerReport[] {
-    const absent = [...this.guard.stopped.keys()]
-      .filter((stopped) => !this.list.some(({ name }) => name === stopped))
-      .map((name) => new Worker(this.#parts, { name, task: "has no work on this server now", intervalMs: 0, step: () => "done" }));
-    return [...this.list, ...absent].map(({ report }) => ({
-      node: this.#shards.team.self,
-      ...report,
-      readCount: this.reads.of(report.name),
-    }));
+    const node = this.#shards.team.self;
+    const waits = new Map(this.#parts.watches.waits.map((wait) => [wait.name, wait]));
+    const present = this.list.map(({ report }): WorkerReport => {
+      const { waitedMs = 0, isStuck = false, error = "" } = waits.get(report.name) ?? {};
+      const own = { node, ...report, readCount: this.reads.of(report.name), waitedMs, isStuck };
+      return isStuck && report.state !== "WORKER_STOPPED"
+        ? { ...own, state: "WORKER_FAILING", lastError: error, ...(error !== report.lastError && { lastErrorMs: 0 }) }
+        : own;
+    });
+    const absent = [...this.guard.stopped]
+      .filter(([stopped]) => !present.some(({ name }) => name === stopped))
+      .map(([name, error]): WorkerReport => {
+        const report = reportOfWait(node, { name, task: "has no work on this server now", waitedMs: 0, isStuck: false, error });
+        return { ...report, state: "WORKER_STOPPED", readCount: this.reads.of(name) };
+      });
+    return [...present, ...absent];
   }
 
   async #start(name: string): Promise<boolean> {
@@ -73,7 +91,9 @@ export class Workers {
     const answers = await Promise.allSettled(nodes.map((node) => this.#callsOf(node).workerReports()));
     const lists = answers.map((answer) => (answer.status === "fulfilled" ? answer.value : []));
     return {
-      workers: lists.flat().map(({ serverReadCount: _, ...one }) => ({ walkedCount: 0, waitingCount: 0, readCount: 0, ...one })),
+      workers: lists
+        .flat()
+        .map(({ serverReadCount: _, ...one }) => ({ walkedCount: 0, waitingCount: 0, readCount: 0, waitedMs: 0, isStuck: false, ...one })),
       servers: lists.flatMap(([one]) => (one?.serverReadCount === undefined ? [] : [{ node: one.node, readCount: one.serverReadCount }])),
       silentNodes: nodes.filter((_, at) => answers[at]?.status === "rejected"),
     };

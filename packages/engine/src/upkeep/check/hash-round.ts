@@ -10,6 +10,7 @@ import type { RateLimit } from "../repair/rate-limit.ts";
 import { isPassing } from "../../shards/team.ts";
 import type { Team } from "../../shards/team.ts";
 import type { ReplicaDigest } from "./replica-verdict.ts";
+import { noteProgress } from "../../shards/workers/worker-guard.ts";
 
 export interface HashRoundParts {
   readonly team: () => Pick<Team, "callNode">;
@@ -78,6 +79,7 @@ export class HashRound {
     await this.#parts.commitMark(shard, mark);
     while (nodes.size > 0) {
       const steps = await this.#askAll<HashStep>(attempt, "continueHash", [mark]);
+      noteProgress();
       for (const [node, { digest }] of steps) {
         if (digest === null) continue;
         digests.push({ node, digest });

@@ -12,6 +12,7 @@ import type { ShardScrub } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
+import { noteSetback } from "../../shards/workers/worker-guard.ts";
 
 export interface ScrubLedgerParts {
   readonly shards: Shards;
@@ -98,6 +99,7 @@ export class ScrubLedger {
     try {
       await this.#callsOf.everywhere((calls) => calls.scrubbed(beganMs));
     } catch (reason) {
+      noteSetback(reason);
       logger.warn("the end of the scrub was not recorded, so some data is read again early", { reason: CfsError.from(reason).message });
     }
   }

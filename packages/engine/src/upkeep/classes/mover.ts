@@ -25,6 +25,7 @@ import { Walk } from "../../shards/walk/walk.ts";
 import type { Goal, Goals } from "../../io/placement/goals.ts";
 import { RestQueue } from "./rest-queue.ts";
 import { Survey } from "./survey.ts";
+import { noteSetback } from "../../shards/workers/worker-guard.ts";
 
 export interface MoverParts extends Pick<Rewriting, "shards" | "store" | "isTroubled" | "clock"> {
   readonly goals: Goals;
@@ -284,6 +285,7 @@ export class Mover {
       // Data that is lost must not hold up all that comes after it.
       if (!(reason instanceof CfsError) || reason.code !== "IO" || this.#mustYield) throw reason;
       logger.warn("a segment could not move to its code and class", { segment: segment.id, reason: reason.message });
+      noteSetback(reason);
       return "blocked";
     }
   }

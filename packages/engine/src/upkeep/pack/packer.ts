@@ -24,6 +24,7 @@ import { leftWrites } from "./left-writes.ts";
 import { PackPace } from "./pack-pace.ts";
 import type { PackLoad } from "./pack-pace.ts";
 import type { PackItem, PackQueue } from "./pack-queue.ts";
+import { noteSetback } from "../../shards/workers/worker-guard.ts";
 
 /** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
 const piecesMax = 1024;
@@ -93,6 +94,8 @@ export class Packer {
   /** Segments published so far. */
   segmentsPacked = 0;
   bytesPacked = 0;
+  /** Also those that have found nothing left to pack. */
+  roundCount = 0;
 
   constructor(parts: PackerParts) {
     this.#parts = parts;
@@ -179,6 +182,7 @@ export class Packer {
     this.#pace.begin(this.#load());
     while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
       await allEnded(this.#takeRound().map((items) => this.#packInTurn(items)));
+      this.roundCount++;
     }
   }
 
@@ -237,6 +241,7 @@ export class Packer {
   #setAside(shard: Shard, item: PackItem, reason: unknown): void {
     const { queue, clock, logger } = this.#parts;
     if (this.#isClosed || !shard.isLed || this.#aside.push({ shard, item }) > 1) return;
+    noteSetback(reason);
     logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", {
       ...item,
       reason: CfsError.from(reason).message,

@@ -31,6 +31,7 @@ import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
 import { SegmentCopy } from "./segment-copy.ts";
 import { codeForGain, isCheaperAs, turnShareOf } from "./waste-rules.ts";
+import { excuse } from "../../shards/workers/worker-guard.ts";
 
 /** Of one copy: they bound how long the caller waits. */
 const segmentsMax = 8;
@@ -208,7 +209,12 @@ export class Compactor {
       await this.#parts.goals.refresh();
       return await work();
     };
-    return this.#runs.run(() => rates.inBackground(copyCount * turnLoadBytes, begin));
+    // The worker that has the turn is watched.
+    const endExcuse = excuse();
+    return this.#runs.run(() => {
+      endExcuse();
+      return rates.inBackground(copyCount * turnLoadBytes, begin);
+    });
   }
 
   /** Whether `compact` would look at it now. */

@@ -1,6 +1,7 @@
 /** Holds background work to a rate, so that programs keep their share of drives and network. */
 import { TokenBucket } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import { excused } from "../../shards/workers/worker-guard.ts";
 
 /** After a pause, the work of this time may begin at once. */
 const burstMs = 100;
@@ -24,7 +25,7 @@ export class RateLimit {
     this.#bucket.changeRate(Number.isFinite(bytesPerSecond) ? bytesPerSecond : 0, nowMs);
     const waitMs = this.#bucket.reserve(bytes, nowMs);
     if (waitMs === 0 || bytes === 0 || this.isClosed) return Promise.resolve();
-    return new Promise((resolve) => {
+    const wait = new Promise<void>((resolve) => {
       const end = (): void => {
         cancel();
         this.#waiting.delete(end);
@@ -33,6 +34,7 @@ export class RateLimit {
       const cancel = this.#clock.after(waitMs, end);
       this.#waiting.add(end);
     });
+    return excused(wait);
   }
 
   /** Nobody waits any more. */

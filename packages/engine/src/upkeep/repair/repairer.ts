@@ -25,6 +25,7 @@ import type { RateLimit } from "./rate-limit.ts";
 import { keyOf, RepairQueue, wholeRank } from "./repair-queue.ts";
 import type { RepairTask as Task } from "./repair-queue.ts";
 import { allOn, spotChecksOf } from "./spot-checks.ts";
+import { excused } from "../../shards/workers/worker-guard.ts";
 
 const attemptsMax = 3;
 const problemsMax = 10_000;
@@ -395,7 +396,7 @@ export class Repairer {
   }
 
   #nextEnd(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve));
+    return excused(new Promise((resolve) => this.#waiting.push(resolve)));
   }
 
   /** Resolves when nothing is queued or under way. */
