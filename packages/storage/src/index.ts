@@ -28,7 +28,7 @@ export { fitOf, Stripes } from "./segment/stripes.ts";
 export { forOutage, usualBytes } from "./segment/usual-layout.ts";
 export { Planner } from "./segment/planner.ts";
 export type { PlannedDrive, Tolerance } from "./segment/planner.ts";
-export type { TableDrive } from "./segment/store-drives.ts";
+export type { PlacedFragment, TableDrive } from "./segment/store-drives.ts";
 export type { PackedChunk, SegmentPacker } from "./segment/segment-packer.ts";
 export { SegmentStore } from "./segment/segment-store.ts";
 export { blockBytes as fragmentBlockBytes, isWide } from "./segment/fragment-source.ts";

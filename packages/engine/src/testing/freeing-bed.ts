@@ -33,6 +33,7 @@ export class FreeingBed {
   readonly removed: Set<number> = new Set();
   isHeld: (segment: Segment) => boolean = () => false;
   state: KvState = new KvState(this.kv);
+  shard!: Shard;
   walk!: ReferenceWalk;
   reclaimer!: Reclaimer;
   #inodeCount = 1;
@@ -61,7 +62,7 @@ export class FreeingBed {
     [this.readCount, this.commandCount, this.firstFreeReadCount] = [0, 0, null];
     const run = async (command: Command): Promise<Outcome> => this.must(command);
     const led = { id: 1, state, isLed: true, run, commit: run, mustLead: () => undefined, turn: (work: () => unknown) => work() };
-    const shard = Object.defineProperty(led, "appliedIndex", { get: () => this.commandCount }) as unknown as Shard;
+    const shard = (this.shard = Object.defineProperty(led, "appliedIndex", { get: () => this.commandCount }) as unknown as Shard);
     const clock: Clock = { ...systemClock(), monotonicMs: () => this.nowMs };
     const parts = { shards: { list: [shard], ofSegment: () => shard }, store: this.#newStore(), clock, logger: silentLogger };
     this.walk = new ReferenceWalk({ ...parts, availableBytes: () => 0 });

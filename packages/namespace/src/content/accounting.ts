@@ -215,6 +215,7 @@ export class Accounts {
     for (const { region, deltas } of this.#users?.values() ?? []) this.#content.references.follow(region, deltas);
     for (const [run, delta] of this.#runs ?? []) this.#finishRun(run, delta);
     for (const { segment, liveBefore } of this.#segments?.values() ?? []) {
+      assert(segment.liveBytes >= 0, "the live bytes of a segment never go below zero");
       this.#add(usage, "segmentLiveBytes", segment.liveBytes - liveBefore);
       this.#list(segment, liveBefore);
       if (refersBack(segment) && !this.#content.versions.isEmpty) this.#content.ledger.noteSegment(segment.id);
@@ -223,6 +224,8 @@ export class Accounts {
 
   #add(usage: Usage, name: keyof Usage, bytes: number): void {
     usage[name] = lessen(this.#content, usage[name], -bytes, sums[name]);
+    // A stored sum that is too small is damage, which `lessen` has noted.
+    assert(usage[name] >= 0, "no sum of bytes goes below zero");
   }
 
   #finishRun(run: number, delta: LogDelta): void {

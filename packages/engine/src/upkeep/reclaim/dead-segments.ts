@@ -12,6 +12,7 @@ import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentStore } from "@cfs/storage";
 import { referenceCountOf } from "./back-references.ts";
+import { assertDead } from "./free-checks.ts";
 import { GraceQueue } from "./grace-queue.ts";
 import { entriesPerPage, segmentQueue } from "./queue-cursor.ts";
 import type { SegmentProof } from "./segment-proof.ts";
@@ -36,7 +37,8 @@ const chunksPerPage = 2_048;
 const halfFreedMax = 4_096;
 /** One container or one record can be the cause of these. */
 const localFaults: ReadonlySet<ErrorCode> = new Set(["IO", "CORRUPT", "NO_SPACE", "NOT_PERMITTED", "ACCESS_DENIED"]);
-const retryMs = 60_000;
+/** The status warns at the third failure. */
+export const retryMs: number = 20_000;
 const singlesInParallel = 8;
 
 export function localFault(reason: unknown): CfsError {
@@ -171,14 +173,12 @@ export class DeadSegments {
   async #free(ids: readonly SegmentId[]): Promise<Segment[]> {
     const { store, onDropped } = this.#parts;
     const shard = this.#shard;
-    const segments = ids.flatMap((id) => this.#dead(id) ?? []).filter((segment) => this.#isUncounted(segment));
+    const segments = this.freeableAmong(ids);
     if (segments.length === 0) return [];
-    // A replica that does not lead can be replaced during a proof, which then finds no user.
-    shard.mustLead();
     const waiting = new Set(segments.filter((segment) => this.#waitsForNode(segment)));
     const drives = new Set(segments.flatMap(({ places }) => places.map(({ drive }) => drive)));
     const wasHere = new Set([...drives].filter((drive) => store.isHere(drive)));
-    const freed = await this.#despiteFaults(segments, (part) => store.freeAll(...part).then(() => part));
+    const freed = await this.#despiteFaults(segments, (part) => this.#freeFragments(part));
     if (freed.length === 0) return [];
     const { staying = [], going = [] } = Object.groupBy(freed, (segment) => (waiting.has(segment) ? "staying" : "going"));
     for (const { id } of staying) if (this.#halfFreed.size < halfFreedMax) this.#halfFreed.add(id);
@@ -193,6 +193,25 @@ export class DeadSegments {
       onDropped(id);
     }
     return dropped;
+  }
+
+  /** As the records are now. A test plants a bug here. */
+  freeableAmong(ids: readonly SegmentId[]): Segment[] {
+    const dead = ids.flatMap((id) => this.#dead(id) ?? []);
+    return dead.filter((segment) => this.#isUncounted(segment) && this.#parts.isHeld?.(segment) !== true);
+  }
+
+  /** It looks again, because the second attempt after a fault comes in a later turn. */
+  async #freeFragments(part: readonly Segment[]): Promise<Segment[]> {
+    const { store, clock, isHeld = () => false } = this.#parts;
+    // A replica that does not lead can be replaced during a proof, which then finds no user.
+    this.#shard.mustLead();
+    const ids = new Set(this.freeableAmong(part.map(({ id }) => id)).map(({ id }) => id));
+    const segments = part.filter(({ id }) => ids.has(id));
+    const nowMs = clock.monotonicMs();
+    assertDead(this.#shard, segments, { isHeld, mayBeRead: ({ id }) => !this.queue.isRipe(id, nowMs) });
+    await store.freeAll(...segments);
+    return segments;
   }
 
   #isUncounted(segment: Segment): boolean {

@@ -40,6 +40,10 @@ export class GraceQueue<Entry> {
     return this.#ripeAtMs.has(entry);
   }
 
+  isRipe(entry: Entry, nowMs: number): boolean {
+    return (this.#ripeAtMs.get(entry) ?? Infinity) <= nowMs;
+  }
+
   add(entry: Entry, nowMs: number): void {
     if (!this.has(entry)) this.#ripeAtMs.set(entry, nowMs + this.#graceMs);
   }

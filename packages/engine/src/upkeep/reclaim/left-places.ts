@@ -7,11 +7,13 @@
  * record of that segment does not name the place. So a wrong entry frees nothing that is in use.
  */
 import { inParallel } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import type { Clock, SegmentId } from "@cfs/core";
 import { isSamePlace, keyAfter, leftPlaceKey, leftPlaceRange, parseLeftPlaceKey, shardOfSegment } from "@cfs/namespace";
 import type { KvKey } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import type { SegmentStore } from "@cfs/storage";
+import type { PlacedFragment, SegmentStore } from "@cfs/storage";
+import { retryMs } from "./dead-segments.ts";
+import { assertLeft } from "./free-checks.ts";
 import { GraceQueue } from "./grace-queue.ts";
 
 export interface LeftPlacesParts {
@@ -23,7 +25,6 @@ export interface LeftPlacesParts {
 
 /** Longer than any read, and than the mover of the fragment waits. */
 const graceMs = 6_000;
-const retryMs = 60_000;
 const headersInParallel = 16;
 
 export class LeftPlaces {
@@ -97,6 +98,11 @@ export class LeftPlaces {
     }
   }
 
+  /** A test plants a bug here. */
+  isNamed({ segment, place }: PlacedFragment): boolean {
+    return this.#shard.state.segment(segment as SegmentId)?.places.some((one) => isSamePlace(one, place)) === true;
+  }
+
   async #free(ripe: readonly KvKey[]): Promise<void> {
     const { store } = this.#parts;
     const { state, id } = this.#shard;
@@ -108,9 +114,9 @@ export class LeftPlaces {
     const stored: typeof fragments = [];
     await inParallel(fragments, headersInParallel, async (fragment) => (await store.isStored(fragment)) && stored.push(fragment));
     this.#shard.mustLead();
-    await store.freeJoined(
-      stored.filter(({ segment, place }) => state.segment(segment)?.places.some((one) => isSamePlace(one, place)) !== true),
-    );
+    const unnamed = stored.filter((fragment) => !this.isNamed(fragment));
+    assertLeft(this.#shard, unnamed);
+    await store.freeJoined(unnamed);
     const keys = entries.filter(({ place }) => !this.#isAbsent(place.drive)).map(({ key }) => key);
     if (keys.length > 0) await this.#shard.commit({ type: "reclaim", step: { kind: "unlist", keys } }, `shard ${id} kept its left places`);
   }

@@ -214,4 +214,8 @@ test.each([
   bed.kv.write([{ key: segmentKey(id), value: Uint8Array.of(99) }]);
   await bed.pass(20);
   expect([bed.freed.size, bed.freed.has(id), bed.failures[0]?.code]).toEqual([count + 302, false, "CORRUPT"]);
+  // An idle shard must go on failing, or the status would take it for done.
+  bed.failures.length = 0;
+  await bed.pass(30);
+  expect(bed.failures[0]?.code).toBe("CORRUPT");
 });

@@ -15,7 +15,7 @@ import type { Shard } from "@cfs/replication";
 import { openSessionIn } from "@cfs/session/server";
 import { firstGroup } from "../../shards/replicas.ts";
 import type { Shards } from "../../shards/shards.ts";
-import { DeadSegments } from "./dead-segments.ts";
+import { DeadSegments, retryMs } from "./dead-segments.ts";
 import type { DeadSegmentsParts } from "./dead-segments.ts";
 import { LeftPlaces } from "./left-places.ts";
 import type { LeftPlacesParts } from "./left-places.ts";
@@ -47,6 +47,8 @@ interface Place {
   readonly left: LeftPlaces;
   /** The last entry applied when there was no zombie, or -1. */
   idleIndex: number;
+  /** When the zombies that could not go are tried again. */
+  retryAtMs: number;
 }
 
 export class Reclaimer {
@@ -65,7 +67,12 @@ export class Reclaimer {
 
   #placeOf(shard: Shard): Place {
     if (!this.#places.has(shard))
-      this.#places.set(shard, { dead: new DeadSegments(this.#parts, shard), left: new LeftPlaces(this.#parts, shard), idleIndex: -1 });
+      this.#places.set(shard, {
+        dead: new DeadSegments(this.#parts, shard),
+        left: new LeftPlaces(this.#parts, shard),
+        idleIndex: -1,
+        retryAtMs: Infinity,
+      });
     return this.#places.get(shard) as Place;
   }
 
@@ -87,7 +94,9 @@ export class Reclaimer {
     const { shards, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
     const due = shards.list.filter((shard) => {
-      const { dead, left, idleIndex } = this.#placeOf(shard);
+      const place = this.#placeOf(shard);
+      if (nowMs >= place.retryAtMs) [place.idleIndex, place.retryAtMs] = [-1, Infinity];
+      const { dead, left, idleIndex } = place;
       return shard.isLed && (idleIndex !== shard.appliedIndex || dead.queue.hasWork(nowMs) || left.hasWork(nowMs));
     });
     if (due.length === 0) return false;
@@ -127,7 +136,10 @@ export class Reclaimer {
     const { appliedIndex, state } = shard;
     if (place.idleIndex === appliedIndex) return false;
     const { segmentLiveBytes } = state.usage();
-    const regionCount = await dropZombies(shard, this.#parts.onFailure);
+    const regionCount = await dropZombies(shard, (error) => {
+      place.retryAtMs = this.#parts.clock.monotonicMs() + retryMs;
+      this.#parts.onFailure(error);
+    });
     if (regionCount === 0) place.idleIndex = appliedIndex;
     // What snapshots or clones keep can earn no credit.
     if (state.usage().segmentLiveBytes < segmentLiveBytes) this.#credit -= regionCount;

@@ -22,8 +22,10 @@ import type { Bounds, FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storag
 import { smallClusterNodesMax } from "../../io/placement/drive-table.ts";
 import type { CallsOf, Team } from "../../shards/team.ts";
 import { ItemPace } from "../check/item-pace.ts";
+import { assertFenced, assertUnused } from "./free-checks.ts";
 import { rangeHeapBytes, UsedPlaces } from "./used-places.ts";
 import type { SweepWindow, UsedPlacesCalls, UsedPlacesParts, UsedRanges } from "./used-places.ts";
+import { excused } from "../../shards/workers/worker-guard.ts";
 
 export interface SweeperParts extends UsedPlacesParts {
   readonly store: Pick<SegmentStore, "drive" | "driveIndexes">;
@@ -196,7 +198,7 @@ export class Sweeper {
   async #sweepContainer(run: Run, drive: FragmentDrive, container: number, listed: readonly UsedRanges[]): Promise<void> {
     const { index } = drive;
     this.places.mustLast(run.team);
-    const ids = await drive.strays(container, boundsIn(listed, index, container), run.by).catch((reason: unknown) => {
+    const ids = await drive.strays(container, this.boundsIn(listed, index, container), run.by).catch((reason: unknown) => {
       const { code, message } = CfsError.from(reason);
       if (code !== "IO" && code !== "CORRUPT") throw reason;
       const stuckAt = this.#stuckAt.get(index) ?? 0;
@@ -209,7 +211,7 @@ export class Sweeper {
     if (ids === null) return;
     const recorded =
       ids.length === 0 ? [] : await run.callsOf.everywhere((calls) => calls.recordedRanges(index, container, ids as SegmentId[]));
-    await this.#freeRest(run, drive, container, boundsIn([...listed, ...recorded], index, container));
+    await this.#freeRest(run, drive, container, [...listed, ...recorded]);
   }
 
   /** Older rules have no keys. Each sweep takes the newest containers that fit into memory. */
@@ -223,7 +225,7 @@ export class Sweeper {
       return { drive, numbers: all.slice(-count), from: all.length > count ? (all.at(-count) as number) : 0 };
     });
     const window = windowOf(steps);
-    const used = window.length === 0 ? [] : await run.callsOf.everywhere((calls) => calls.usedRanges(window));
+    const used = window.length === 0 ? [] : await excused(run.callsOf.everywhere((calls) => calls.usedRanges(window)));
     if (!used.every((ranges) => ranges !== null)) {
       this.#failedWalkCount += Number(count > 1);
       logger.info("segments changed while they were counted, or were too many; the search for unused space starts again later");
@@ -231,20 +233,36 @@ export class Sweeper {
     }
     this.#failedWalkCount = 0;
     await this.#onEach(run, steps, async ({ drive, numbers, from }) => {
-      for (const number of numbers) await this.#freeRest(run, drive, number, boundsIn(used, drive.index, number));
+      for (const number of numbers) await this.#freeRest(run, drive, number, used);
       this.#walkedFrom.set(drive.index, from);
     });
     return true;
   }
 
-  async #freeRest({ team, by }: Run, drive: FragmentDrive, container: number, used: Bounds): Promise<void> {
-    // The next roster has a sweep of its own.
-    this.places.mustLast(team);
+  /** A test plants a bug here. */
+  boundsIn(reports: readonly UsedRanges[], drive: number, container: number): Bounds {
+    return joinBounds(reports.flatMap((used) => used[`${drive}/${container}`] ?? []));
+  }
+
+  async #freeRest({ team, by }: Run, drive: FragmentDrive, container: number, reports: readonly UsedRanges[]): Promise<void> {
+    const used = this.boundsIn(reports, drive.index, container);
     const usedBytes = used.at(-1) ?? 0;
-    await inParallel(gapsOf(used, usedBytes), gapsInParallel, async ({ begin, end }) => {
+    const gaps = gapsOf(used, usedBytes);
+    assertUnused(
+      reports.map((report) => report[`${drive.index}/${container}`] ?? []),
+      [...gaps, { begin: usedBytes, end: Infinity }],
+    );
+    const mustBeFenced = (): void => {
+      // The next roster has a sweep of its own.
+      this.places.mustLast(team);
+      assertFenced(team, by);
+    };
+    await inParallel(gaps, gapsInParallel, async ({ begin, end }) => {
+      mustBeFenced();
       await drive.free({ drive: drive.index, container, offsetBytes: begin }, end - begin, by);
       this.bytesGivenBack += end - begin;
     });
+    mustBeFenced();
     await drive.trim(container, usedBytes, by);
   }
 }
@@ -256,8 +274,4 @@ function hasWork({ numbers, begin, end }: Share): boolean {
 function windowOf(steps: readonly Pick<Share, "drive" | "numbers">[]): SweepWindow {
   const busy = steps.filter(({ numbers }) => numbers.length > 0);
   return busy.map(({ drive, numbers }) => ({ drive: drive.index, begin: numbers[0] as number, end: (numbers.at(-1) as number) + 1 }));
-}
-
-function boundsIn(reports: readonly UsedRanges[], drive: number, container: number): Bounds {
-  return joinBounds(reports.flatMap((used) => used[`${drive}/${container}`] ?? []));
 }
