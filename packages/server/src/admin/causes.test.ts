@@ -62,7 +62,7 @@ test("each site that is away is one warning", () => {
 
 test("the verdict is critical while no server serves, also with a majority", async () => {
   const fail = (): Promise<never> => Promise.reject(new Error("no node serves"));
-  const own = { self: 1, lostMajority: null, hasCoordinator: false, drives: [], stoppedWorkers: [], fatal: null };
+  const own = { self: 1, lostMajority: null, hasCoordinator: false, drives: [], stoppedWorkers: [], waits: () => [], fatal: null };
   const calls: Parameters<typeof withOwnVerdict>[0] = { health: fail, status: fail };
   const { health } = withOwnVerdict(calls, () => ({ ...own, nodes: () => [] }));
   const { verdict } = await health({}, { signal: new AbortController().signal } as never);
