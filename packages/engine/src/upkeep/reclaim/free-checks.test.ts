@@ -90,7 +90,12 @@ test.each([
   expect([...removeWith((record) => Object.assign(record, { [name]: 1 })).state.damage].join()).toContain("was too small");
   const subtractOneMore = (record: object): void => {
     let bytes = Reflect.get(record, name) as number;
-    Object.defineProperty(record, name, { get: () => bytes, set: (less: number) => void (bytes = less - 1) });
+    Object.defineProperty(record, name, {
+      get: () => bytes,
+      set(less: number) {
+        bytes = less - 1;
+      },
+    });
   };
   expect(() => removeWith(subtractOneMore)).toThrow(claim);
 });
