@@ -57,7 +57,7 @@ export type { DerivedEntry, DerivedPage } from "./derived/derived-scans.ts";
 export { segmentSumsOf } from "./derived/segment-sums.ts";
 export type { CodeSum, DriveSum, SegmentSums, Sums } from "./derived/segment-sums.ts";
 export { SumTally } from "./derived/sum-tally.ts";
-export { placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
+export { containerOfPlaceKey, placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
@@ -160,6 +160,8 @@ export {
   listWaste,
   listZombies,
 } from "./state/state-scans.ts";
+export { inodeDamage, readSound, segmentDamage, skipDamaged, soundSegment } from "./state/damaged-records.ts";
+export type { OnDamaged } from "./state/damaged-records.ts";
 export type { DamagedSegment } from "./state/state-scans.ts";
 export { blankInode } from "./state/new-inode.ts";
 export { listAllRecords } from "./state/all-records.ts";

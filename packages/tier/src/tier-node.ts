@@ -5,7 +5,7 @@
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Called, CallsOf, Team, Worker } from "@cfs/engine";
-import { parseNumberKey, shardOfSegment, tierListKey, tierListRange } from "@cfs/namespace";
+import { parseNumberKey, shardOfSegment, skipDamaged, tierListKey, tierListRange } from "@cfs/namespace";
 import type { BlobEntry, KvState, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey } from "./bucket/blob.ts";
@@ -309,7 +309,8 @@ export class TierNode {
     const rangeOf = (state: KvState) => [
       { ...tierListRange("drivesOnly"), end: tierListKey("drivesOnly", state.superblock()?.nextSegment ?? 0) },
     ];
-    for await (const page of segmentsIn(tier, rangeOf)) if (ids.push(...page.map(({ id }) => id)) >= segmentsPerUpload) await upload();
+    for await (const page of segmentsIn(tier, rangeOf, skipDamaged))
+      if (ids.push(...page.map(({ id }) => id)) >= segmentsPerUpload) await upload();
     await upload();
   }
 

@@ -229,11 +229,11 @@ export class Shards {
    * All segments, page by page. Over tenured shards the walk leaves out the rest of a shard that
    * goes, and takes in those that come. Any other walk fails with its roster.
    */
-  async *segments(): AsyncGenerator<Segment> {
+  async *segments(onDamaged?: (shard: Shard) => void): AsyncGenerator<Segment> {
     const { team } = this;
     const seen = new Set<Shard>();
     for (let shard; (shard = this.#list.find((one) => !seen.has(one))) !== undefined; seen.add(shard)) {
-      yield* segmentsWhileLed(shard);
+      yield* segmentsWhileLed(shard, onDamaged);
       if (this.#kind !== "tenured") team.mustLast();
     }
   }
@@ -261,8 +261,8 @@ export class Shards {
   }
 }
 
-async function* segmentsWhileLed(shard: Shard): AsyncGenerator<Segment> {
-  for await (const { items } of segmentPages(shard.state, segmentsPerPage)) {
+async function* segmentsWhileLed(shard: Shard, onDamaged?: (shard: Shard) => void): AsyncGenerator<Segment> {
+  for await (const { items } of segmentPages(shard.state, segmentsPerPage, onDamaged && (() => onDamaged(shard)))) {
     for (const segment of items) if (shard.isLed) yield segment;
     if (!shard.isLed) return;
   }

@@ -253,10 +253,10 @@ export class EngineBed implements AsyncDisposable {
   }
 
   /** The stored record cannot be decoded any more. A cache may still have it. */
-  damageRecord(id: SegmentId): void {
+  damageRecord(id: SegmentId, key: string = segmentKey(id)): void {
     const { machine } = this.engine.shards.at(shardOfSegment(id));
     machine.store();
-    machine.space.write([{ key: segmentKey(id), value: Uint8Array.of(0xff) }]);
+    machine.space.write([{ key, value: Uint8Array.of(0xff) }]);
   }
 
   async punch(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<void> {

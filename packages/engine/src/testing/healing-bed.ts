@@ -5,7 +5,7 @@
 import { assert, silentLogger, smallBudget } from "@cfs/core";
 import type { Budget, SegmentId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { applyCommand, decodeCommand, encodeCommand, KvState, MemoryKv, rulesVersionMax, shardOfSegment } from "@cfs/namespace";
+import { applyCommand, decodeCommand, encodeCommand, KvState, MemoryKv, rulesVersionMax, segmentKey, shardOfSegment } from "@cfs/namespace";
 import type { Command, FragmentPlace, Outcome, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { SegmentStore } from "@cfs/storage";
@@ -81,7 +81,7 @@ export class HealingBed {
     const list = (this.list = this.#kvs.map((kv, id) => this.#open(kv, id)));
     const ofSegment = (id: SegmentId): Shard => list[shardOfSegment(id)] as Shard;
     const segment = (id: SegmentId): Segment | null => ofSegment(id).state.segment(id);
-    const shards = { list, ofSegment, segment, hasSegment: () => true, segments: () => readRecords(list) };
+    const shards = { list, ofSegment, segment, hasSegment: () => true, segments: readRecords.bind(null, list) };
     const common = { shards, store, clock, logger: silentLogger };
     const narrow = new NarrowSegments(common);
     const finder: Finder = new Finder({ ...common, doneCount: () => repairer.repaired + narrow.reencoded, isBusy: () => repairer.isBusy });
@@ -122,6 +122,12 @@ export class HealingBed {
 
   #flush(): void {
     for (const { id, state } of this.list) this.#kvs[id]?.write(state.encodeDirty());
+  }
+
+  /** It shows after the next `start`. */
+  damageRecord(id: SegmentId): void {
+    this.#flush();
+    this.#kvs[shardOfSegment(id)]?.write([{ key: segmentKey(id), value: Uint8Array.of(0xff) }]);
   }
 
   placeOn(drive: number): FragmentPlace {

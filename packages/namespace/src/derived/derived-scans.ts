@@ -9,6 +9,8 @@ import type { SegmentId } from "@cfs/core";
 import { keyAfter, segmentKey, segmentOfKey, sumRange } from "../format/keys.ts";
 import type { KvKey, KvRange } from "../kv/ordered-kv.ts";
 import type { Mend } from "../operations/mend.ts";
+import { readSound, segmentDamage } from "../state/damaged-records.ts";
+import type { OnDamaged } from "../state/damaged-records.ts";
 import type { KvState } from "../state/kv-state.ts";
 import type { Segment } from "../state/records.ts";
 import { listLimitMax, listSegments } from "../state/state-scans.ts";
@@ -29,6 +31,8 @@ export interface DerivedPage {
   readonly entries: readonly DerivedEntry[];
   /** Stored keys that their records do not have. `mendKeys` removes them. */
   readonly wrongKeys: readonly KvKey[];
+  /** Keys whose records cannot be decoded. A walk over all segments knows none. */
+  readonly damagedKeys: readonly KvKey[];
   /** The cursor for the next page; null at the end. */
   readonly next: KvKey | null;
 }
@@ -42,9 +46,10 @@ export async function listDerived(
   range: Omit<KvRange, "limit">,
   cursor: KvKey | null,
   limit: number,
+  onDamaged?: OnDamaged,
 ): Promise<DerivedPage> {
   const { derived } = state;
-  if (cursor === null ? !derived.isComplete : listOf(cursor) === undefined) return walk(state, range, cursor, limit);
+  if (cursor === null ? !derived.isComplete : listOf(cursor) === undefined) return walk(state, range, cursor, limit, onDamaged);
   const wanted = { begin: cursor === null ? range.begin : keyAfter(cursor), end: range.end, limit };
   let page = await derived.scan(wanted);
   const loading = state.prefetch(page, ({ key }) => state.segment(segmentOfKey(key)));
@@ -54,22 +59,30 @@ export async function listDerived(
     page = await derived.scan(wanted);
   }
   const entries: DerivedEntry[] = [];
-  const wrongKeys: KvKey[] = [];
+  const [wrongKeys, damagedKeys]: [KvKey[], KvKey[]] = [[], []];
   for (const { key } of page) {
-    const segment = state.segment(segmentOfKey(key));
-    if (segment !== null && hasKey(segment, key)) entries.push({ key, segment });
+    const id = segmentOfKey(key);
+    const segment = readSound(state, segmentDamage(id), () => state.segment(id), onDamaged);
+    if (segment === undefined) damagedKeys.push(key);
+    else if (segment !== null && hasKey(segment, key)) entries.push({ key, segment });
     else if (derived.has(key)) wrongKeys.push(key);
   }
-  return { entries, wrongKeys, next: page[limit - 1]?.key ?? null };
+  return { entries, wrongKeys, damagedKeys, next: page[limit - 1]?.key ?? null };
 }
 
-async function walk(state: KvState, { begin, end }: Omit<KvRange, "limit">, cursor: KvKey | null, limit: number): Promise<DerivedPage> {
+async function walk(
+  state: KvState,
+  { begin, end }: Omit<KvRange, "limit">,
+  cursor: KvKey | null,
+  limit: number,
+  onDamaged?: OnDamaged,
+): Promise<DerivedPage> {
   const list = listOf(begin);
   assert(list !== undefined, "the range is a part of a list");
-  const page = await listSegments(state, cursor === null ? 0 : segmentOfKey(cursor), limit);
+  const page = await listSegments(state, cursor === null ? 0 : segmentOfKey(cursor), limit, onDamaged);
   const entries = page.flatMap((segment) => list.keysOf(segment).flatMap((key) => (key >= begin && key < end ? { key, segment } : [])));
   const last = page[limit - 1];
-  return { entries, wrongKeys: [], next: last === undefined ? null : segmentKey(last.id) };
+  return { entries, wrongKeys: [], damagedKeys: [], next: last === undefined ? null : segmentKey(last.id) };
 }
 
 /** The command that adds or removes these keys, as their records say. */

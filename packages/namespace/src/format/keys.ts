@@ -197,6 +197,10 @@ export function placeKey({ drive, container, offsetBytes }: FragmentPlace, id: S
   return ["p", big4(drive), big4(container), big4(offsetBytes / 4096), big8(id)].join("");
 }
 
+export function containerOfPlaceKey(key: KvKey): number {
+  return number4(key, 5);
+}
+
 /** The fragments in the containers [begin, end) of a drive. */
 export function placeRange(drive: number, begin = 0, end: number = twoTo32): { begin: KvKey; end: KvKey } {
   return { begin: `p${big4(drive)}${big4(begin)}`, end: end >= twoTo32 ? `p${big4(drive + 1)}` : `p${big4(drive)}${big4(end)}` };

@@ -1,10 +1,11 @@
-/** Reads the regions of a parcel (rest-format.ts), and then their versions in snapshots. */
+/** Reads the sound regions of a parcel (rest-format.ts), and then their versions in snapshots. */
 import type { InodeNumber } from "@cfs/core";
 import { decodeRegion } from "../format/content-format.ts";
 import { keyAfter, marksKey, parseRegionKey, regionKey } from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import { versionsOfRegion } from "../snapshots/region-versions.ts";
 import { live } from "../snapshots/snapshot-records.ts";
+import { inodeDamage, readSound, skipDamaged } from "../state/damaged-records.ts";
 import { scanMerged } from "../state/kv-scan.ts";
 import type { ScanParts } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
@@ -19,13 +20,15 @@ export async function* parcelRegions(
   state: KvState,
   parcel: Parcel,
 ): AsyncGenerator<{ readonly items: readonly ListedRegion[] }, void, void> {
+  const sound = (read: () => ListedRegion[]): ListedRegion[] =>
+    readSound(state, inodeDamage(parcel.ino as InodeNumber), read, skipDamaged) ?? [];
   for await (const page of pagesOf(state.scanParts("regions"), "", parcel))
-    yield { items: page.map(({ ino, index, value }) => ({ ino, index, cut: live, region: decodeRegion(value) })) };
+    yield { items: page.flatMap(({ ino, index, value }) => sound(() => [{ ino, index, cut: live, region: decodeRegion(value) }])) };
   if (state.versions.isEmpty) return;
   for await (const page of pagesOf(state.versionScanParts(), marksKey(""), parcel))
     yield {
       items: page.flatMap(({ ino, index }) =>
-        Array.from(versionsOfRegion(state, ino, index, "chunk"), ({ cut, region }) => ({ ino, index, cut, region })),
+        sound(() => Array.from(versionsOfRegion(state, ino, index, "chunk"), ({ cut, region }) => ({ ino, index, cut, region }))),
       ),
     };
 }

@@ -4,17 +4,19 @@
  * Every function gives up to `limit` items after a given one, in order, and fewer only at the end. Dirty records are seen.
  * A listing never splits entries of one hash, because they share their cookie: it may give a few more than `limit`.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, SegmentId } from "@cfs/core";
 import type { WasteEntry } from "../content/waste-lists.ts";
 import { decodeRegion, decodeSegment, logRunCodec, truncationCodec } from "../format/content-format.ts";
-import { corrupt, decodeDirent, decodeOrphan } from "../format/record-format.ts";
+import { decodeDirent, decodeOrphan } from "../format/record-format.ts";
 import { decodeSession } from "../format/system-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import { firstNameCookie, hashAfterCookie, nameHashMax } from "../names/cookie.ts";
 import * as keys from "../format/keys.ts";
 import { regionOf } from "../snapshots/region-versions.ts";
 import { live } from "../snapshots/snapshot-records.ts";
+import { inodeDamage, readSound, segmentDamage, withNumber } from "./damaged-records.ts";
+import type { OnDamaged } from "./damaged-records.ts";
 import { scanMerged } from "./kv-scan.ts";
 import type { KvState } from "./kv-state.ts";
 import type { LogRunUse, NamedDirent, Region, Segment, Session } from "./records.ts";
@@ -62,13 +64,38 @@ async function scanKind(state: KvState, kind: ScannedKind, letter: string, after
   return found;
 }
 
-export async function listOrphans(
+/** As `scanKind`. `decode` gives undefined for a record to leave out, and the page is filled up. */
+async function scanSound<Item>(
+  state: KvState,
+  {
+    kind,
+    letter,
+    after,
+    limit,
+  }: { readonly kind: ScannedKind; readonly letter: string; readonly after: KvKey | null; readonly limit: number },
+  decode: (entry: KvEntry) => Item | undefined,
+): Promise<Item[]> {
+  const items: Item[] = [];
+  for (let from = after; ;) {
+    const count = limit - items.length;
+    const entries = await scanKind(state, kind, letter, from, count);
+    items.push(...entries.map(decode).filter((item) => item !== undefined));
+    if (items.length === limit || entries.length < count) return items;
+    from = (entries.at(-1) as KvEntry).key;
+  }
+}
+
+export function listOrphans(
   state: KvState,
   after: InodeNumber | 0,
   limit: number,
+  onDamaged?: OnDamaged,
 ): Promise<{ readonly ino: InodeNumber; readonly owner: ClientId }[]> {
-  const entries = await scanKind(state, "orphans", "O", after === 0 ? null : keys.orphanKey(after), limit);
-  return entries.map(({ key, value }) => ({ ino: keys.parseNumberKey(key) as InodeNumber, owner: decodeOrphan(value) }));
+  const page = { kind: "orphans", letter: "O", after: after === 0 ? null : keys.orphanKey(after), limit } as const;
+  return scanSound(state, page, ({ key, value }) => {
+    const ino = keys.parseNumberKey(key) as InodeNumber;
+    return readSound(state, inodeDamage(ino), () => ({ ino, owner: decodeOrphan(value) }), onDamaged);
+  });
 }
 
 export async function listInodeNumbers(state: KvState, after: InodeNumber | 0, limit: number): Promise<InodeNumber[]> {
@@ -102,9 +129,14 @@ export async function listWaste(state: KvState, after: WasteEntry, listMin: numb
   return entries.map(({ key }) => keys.parseWasteKey(key));
 }
 
-export async function listSegments(state: KvState, after: SegmentId | 0, limit: number): Promise<Segment[]> {
-  const entries = await scanKind(state, "segments", "S", after === 0 ? null : keys.segmentKey(after), limit);
-  return entries.map(({ value }) => decodeSegment(value));
+function segmentIn(state: KvState, { key, value }: KvEntry, onDamaged: OnDamaged | undefined): Segment | undefined {
+  const id = keys.segmentOfKey(key);
+  return readSound(state, segmentDamage(id), () => withNumber(id, decodeSegment(value)), onDamaged);
+}
+
+export function listSegments(state: KvState, after: SegmentId | 0, limit: number, onDamaged?: OnDamaged): Promise<Segment[]> {
+  const page = { kind: "segments", letter: "S", after: after === 0 ? null : keys.segmentKey(after), limit } as const;
+  return scanSound(state, page, (entry) => segmentIn(state, entry, onDamaged));
 }
 
 /** Stands for a record that cannot be decoded. Nobody knows where its fragments are. */
@@ -118,18 +150,9 @@ export async function listSegmentsToCheck(state: KvState, after: SegmentId | 0, 
   const { begin, end } = keys.kindRange("S");
   const from = after === 0 ? begin : keys.keyAfter(keys.segmentKey(after));
   const entries = await scanMerged({ ...state.scanParts("segments"), isOnce: true }, from, end, limit);
-  return entries.map(({ key, value }) => {
-    const id = keys.segmentOfKey(key);
-    try {
-      const segment = decodeSegment(value);
-      // Callers take the number as their cursor.
-      return segment.id === id ? segment : corrupt(`it has the number ${segment.id}`);
-    } catch (reason) {
-      if (!(reason instanceof CfsError)) throw reason;
-      const damage = `the record of segment ${id} is damaged (${reason.text}), so its fragments cannot be checked`;
-      state.noteDamage(damage);
-      return { id, damage };
-    }
+  return entries.map((entry) => {
+    const damaged = { id: keys.segmentOfKey(entry.key), damage: "" };
+    return segmentIn(state, entry, (damage) => void (damaged.damage = damage)) ?? damaged;
   });
 }
 
@@ -158,24 +181,40 @@ type RegionPlace = Omit<ListedRegion, "region">;
  * All regions of all files, and then all their versions. Extents pass from regions to versions, so
  * in this order a walk misses none that exists all the time.
  */
-export async function listRegions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
-  if (after !== null && after.cut !== live) return listRegionVersions(state, after, limit);
-  const entries = await scanKind(state, "regions", "E", after === null ? null : keys.regionKey(after.ino, after.index), limit);
-  const regions = entries.map(({ key, value }) => ({ ...keys.parseRegionKey(key), cut: live, region: decodeRegion(value) }));
-  return regions.length === limit ? regions : [...regions, ...(await listRegionVersions(state, null, limit - regions.length))];
+export async function listRegions(
+  state: KvState,
+  after: RegionPlace | null,
+  limit: number,
+  onDamaged?: OnDamaged,
+): Promise<ListedRegion[]> {
+  if (after !== null && after.cut !== live) return listRegionVersions(state, after, limit, onDamaged);
+  const page = { kind: "regions", letter: "E", after: after === null ? null : keys.regionKey(after.ino, after.index), limit } as const;
+  const regions = await scanSound(state, page, ({ key, value }) => {
+    const place = keys.parseRegionKey(key);
+    return readSound(state, inodeDamage(place.ino), () => ({ ...place, cut: live, region: decodeRegion(value) }), onDamaged);
+  });
+  return regions.length === limit ? regions : [...regions, ...(await listRegionVersions(state, null, limit - regions.length, onDamaged))];
 }
 
 /** Only the versions. */
-export async function listRegionVersions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
+export async function listRegionVersions(
+  state: KvState,
+  after: RegionPlace | null,
+  limit: number,
+  onDamaged?: OnDamaged,
+): Promise<ListedRegion[]> {
   const { versions } = state;
   const found: ListedRegion[] = [];
   const first = after === null ? "E" : keys.regionKey(after.ino, after.index);
   for (let begin = keys.marksKey(first); !versions.isEmpty;) {
     const page = await scanMerged(state.versionScanParts(), begin, keys.marksKey("F"), limit);
     for (const key of page.map((entry) => entry.key.slice(1))) {
-      for (const { cut } of versions.marksOf(key)) {
+      const place = keys.parseRegionKey(key);
+      const describe = inodeDamage(place.ino);
+      for (const { cut } of readSound(state, describe, () => versions.marksOf(key), onDamaged) ?? []) {
         if (key === first && cut <= (after?.cut ?? live)) continue;
-        if (found.push({ ...keys.parseRegionKey(key), cut, region: regionOf(versions.get({ cut, key })) }) === limit) return found;
+        const region = readSound(state, describe, () => regionOf(versions.get({ cut, key })), onDamaged);
+        if (region !== undefined && found.push({ ...place, cut, region }) === limit) return found;
       }
     }
     if (page.length < limit) break;

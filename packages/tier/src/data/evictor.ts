@@ -7,7 +7,7 @@
  */
 import { assert, inParallel, pause } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { isCacheOnly, tierListRange } from "@cfs/namespace";
+import { isCacheOnly, skipDamaged, tierListRange } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { snapshotAgeOf } from "../bucket/catalog.ts";
 import { WalkedChoice } from "../earlier/walked-choice.ts";
@@ -123,7 +123,7 @@ export class Evictor {
     const { unreadableBytes } = work.healer.census;
     const isNew = this.#broken.pages === null && unreadableBytes !== this.#broken.sizeBytes;
     const { sizeBytes, pages } = isNew
-      ? { sizeBytes: unreadableBytes, pages: segmentsIn(tier, () => [tierListRange("both")]) }
+      ? { sizeBytes: unreadableBytes, pages: segmentsIn(tier, () => [tierListRange("both")], skipDamaged) }
       : this.#broken;
     if (pages === null) return;
     // After a failure the search begins again.

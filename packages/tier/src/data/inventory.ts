@@ -3,7 +3,7 @@ import { CfsError, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { blobEntryRange, holdingsKey, holdingsOf, listDerived, listSegments, shardOfSegment, tierListRange } from "@cfs/namespace";
-import type { KvKey, KvRange, KvState, Segment } from "@cfs/namespace";
+import type { KvKey, KvRange, KvState, OnDamaged, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { TierContext } from "../tier-context.ts";
 import { forgetCopies, isBroken } from "./copies.ts";
@@ -26,13 +26,17 @@ const pauseMsPerSegment = 1;
 const shortPauseMs = 20_000;
 
 /** The segments in ranges of a list, over all shards of the node. Fails with its roster. */
-export async function* segmentsIn(tier: TierContext, rangesOf: (state: KvState) => readonly Range[]): AsyncGenerator<Segment[], void> {
+export async function* segmentsIn(
+  tier: TierContext,
+  rangesOf: (state: KvState) => readonly Range[],
+  onDamaged?: OnDamaged,
+): AsyncGenerator<Segment[], void> {
   for (const shard of tier.engine.shards.list.filter(({ state }) => state.usage().segments > 0)) {
     for (const range of rangesOf(shard.state)) {
       let cursor: KvKey | null = null;
       do {
         tier.mustBeOpen();
-        const { entries, next } = await listDerived(shard.state, range, cursor, segmentsPerPage);
+        const { entries, next } = await listDerived(shard.state, range, cursor, segmentsPerPage, onDamaged);
         shard.mustLead();
         yield entries.map(({ segment }) => segment);
         cursor = next;

@@ -7,7 +7,17 @@
  * while all segments fit the pool, and each eviction reads a few records at any size.
  */
 import type { SegmentId } from "@cfs/core";
-import { holdingsKey, isCandidate, lacksCopy, listDerived, segmentOfKey, storedBytesOf, tierListKey, tierListRange } from "@cfs/namespace";
+import {
+  holdingsKey,
+  isCandidate,
+  lacksCopy,
+  listDerived,
+  segmentOfKey,
+  skipDamaged,
+  storedBytesOf,
+  tierListKey,
+  tierListRange,
+} from "@cfs/namespace";
 import type { Segment, TaskChange, TierList } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { snapshotAgeOf } from "../bucket/catalog.ts";
@@ -114,7 +124,7 @@ export class ListedChoice implements Choice {
   async #page({ state }: Shard, list: TierList, { after, last }: { after: number; last: number }, limit: number) {
     this.#parts.tier.mustBeOpen();
     const range = { ...tierListRange(list), end: `${tierListKey(list, Math.max(after, last))}\0` };
-    const { entries, next } = await listDerived(state, range, tierListKey(list, after), limit);
+    const { entries, next } = await listDerived(state, range, tierListKey(list, after), limit, skipDamaged);
     await state.prefetch(entries, ({ segment }) => {
       for (const { ino, index } of state.references.homesOf(segment.id)) if (state.region(ino, index) !== null) state.inode(ino);
     });

@@ -5,7 +5,7 @@
  */
 import { slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { listRegions } from "@cfs/namespace";
+import { listRegions, skipDamaged, soundSegment } from "@cfs/namespace";
 import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { isAged } from "../data/choice.ts";
@@ -106,7 +106,7 @@ export async function rankSegments(
     [...found.values()].sort((one, other) => Number(isFirst(other)) - Number(isFirst(one)) || byWeight(one, other)).slice(0, rankedMax);
   const add = (state: KvState, user: ListedRegion): void => {
     for (const id of segmentsOf(user.region)) {
-      const segment = state.segment(id);
+      const segment = soundSegment(state, id);
       if (segment === null || segment.places.length === 0 || !isWanted(segment)) continue;
       const known = found.get(id) ?? withoutUsers(segment, usedMs.get(id) ?? 0, times);
       const aged = withUser(state, user, known, times);
@@ -116,7 +116,7 @@ export async function rankSegments(
   for (const { state } of tier.engine.shards.list.filter((shard) => shard.state.usage().fragmentBytes > 0)) {
     let page: readonly ListedRegion[] = [];
     do {
-      page = await listRegions(state, page.at(-1) ?? null, regionsPerPage);
+      page = await listRegions(state, page.at(-1) ?? null, regionsPerPage, skipDamaged);
       tier.mustBeOpen();
       for (const region of page) add(state, region);
       if (found.size > 2 * rankedMax) found = new Map(ranked().map((one) => [one.id, one]));

@@ -8,6 +8,7 @@ import {
   decodeUsage,
   listSegments,
   parseBlobEntryKey,
+  skipDamaged,
   tierListRange,
   usageKey,
 } from "@cfs/namespace";
@@ -151,7 +152,7 @@ export async function compact(
   for (const slice of slicesOf(ids, 64)) await uploader.upload(slice, { isDue, check: () => tier.mustBeActive() });
   // A segment that is thin itself comes back to the drives, where the compactor finds it.
   let count = 0;
-  for await (const page of segmentsIn(tier, () => [tierListRange("thinInBucket")])) {
+  for await (const page of segmentsIn(tier, () => [tierListRange("thinInBucket")], skipDamaged)) {
     await inParallel(page, 4, ({ id }) => cold.recallUnlessLost(id, fullness.evictionBegins));
     if ((count += page.length) >= thinSegmentsMax || tier.fullness >= fullness.evictionBegins) return;
   }

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { firstSegmentOf, listSegments, shardOfSegment } from "@cfs/namespace";
+import { firstSegmentOf, listSegments, shardOfSegment, skipDamaged } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Sketch } from "@cfs/native";
 import { isCold, isDelta, readSegmentTable } from "@cfs/storage";
@@ -57,7 +57,7 @@ export class ColdPartners {
       high: last,
     };
     this.#indexed.set(state, seen);
-    for (let page; (page = await listSegments(state, seen.high as SegmentId, segmentsPerPage)).length > 0;) {
+    for (let page; (page = await listSegments(state, seen.high as SegmentId, segmentsPerPage, skipDamaged)).length > 0;) {
       for (const segment of page) {
         if (this.#mustYield()) return;
         seen.high = segment.id;
@@ -67,8 +67,8 @@ export class ColdPartners {
     for (let credit = tablesPerBatch + tablesPerChunk * chunkCount; credit > 0 && seen.low > seen.floor;) {
       const after = Math.max(seen.floor, seen.low - segmentsPerPage);
       // Each tenure skips many numbers.
-      const [first] = await listSegments(state, after as SegmentId, 1);
-      const listed = (first?.id ?? Infinity) > seen.low ? [] : await listSegments(state, after as SegmentId, seen.low - after);
+      const [first] = await listSegments(state, after as SegmentId, 1, skipDamaged);
+      const listed = (first?.id ?? Infinity) > seen.low ? [] : await listSegments(state, after as SegmentId, seen.low - after, skipDamaged);
       const page = listed.filter(({ id }) => id <= seen.low);
       credit -= listed.length / recordsPerTable + page.filter(isCold).length;
       for (const segment of page.reverse()) {

@@ -6,7 +6,7 @@
  * can read deltas.
  */
 import type { SegmentId } from "@cfs/core";
-import { listSegments } from "@cfs/namespace";
+import { listSegments, skipDamaged } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { isCold } from "@cfs/storage";
@@ -182,7 +182,7 @@ export class Recompressor {
     // In its turn, no other worker has a segment without a record.
     const end = await compactor.inTurn(async () => nextSegmentOf(state));
     for (let count = 0; count < segmentsPerBatch; count += segmentsPerPage) {
-      const page = (await listSegments(state, passed, segmentsPerPage)).filter(({ id }) => id < end);
+      const page = (await listSegments(state, passed, segmentsPerPage, skipDamaged)).filter(({ id }) => id < end);
       for (const [at, { id }] of page.entries()) {
         if (isFull(batch, 1) || this.#mustYield()) return { passed, hasMore: true };
         const segment = state.segment(id);

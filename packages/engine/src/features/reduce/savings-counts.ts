@@ -8,7 +8,7 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
-import { listSegments, live, regionBytes } from "@cfs/namespace";
+import { listSegments, live, regionBytes, skipDamaged, soundSegment } from "@cfs/namespace";
 import type { Figures } from "@cfs/namespace";
 import { addChunk, plainSizes, savingsOf } from "@cfs/storage";
 import type { Savings, StepSizes } from "@cfs/storage";
@@ -66,7 +66,7 @@ export class SavingsCounts {
 
   async #sizesOfSegments(shard: number, after: SegmentId | 0): ReturnType<SavingsCalls["sizesOfSegments"]> {
     const { state } = this.#parts.shards.at(shard);
-    const [page, sizes] = [await listSegments(state, after, recordsPerCall), plainSizes(0)];
+    const [page, sizes] = [await listSegments(state, after, recordsPerCall, skipDamaged), plainSizes(0)];
     for (const segment of page) for (const chunk of segment.chunks) addChunk(sizes, segment, chunk, chunk.extentBytes);
     const { allocatedBytes, reservedBytes } = state.usage();
     return { sizes, next: page[recordsPerCall - 1]?.id ?? 0, fileBytes: allocatedBytes - reservedBytes };
@@ -107,7 +107,7 @@ export class SavingsCounts {
       for (const { source, lengthBytes } of state.region(ino, index)?.extents ?? []) {
         if (source.kind === "log") plainBytes += lengthBytes / inode.nlink;
         if (source.kind !== "chunk") continue;
-        const segment = state.segment(source.segment);
+        const segment = soundSegment(state, source.segment);
         const chunk = segment?.chunks[source.chunkIndex];
         if (segment && chunk) addChunk(sizes, segment, chunk, lengthBytes / inode.nlink);
       }

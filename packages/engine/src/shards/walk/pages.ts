@@ -1,7 +1,7 @@
 /** What a walk can read, page by page: a list of records, or the names below a directory. */
 import type { InodeNumber } from "@cfs/core";
 import { listInodeNumbers, listRegions, listSegments } from "@cfs/namespace";
-import type { KvState, ListedRegion, NamedDirent, Segment } from "@cfs/namespace";
+import type { KvState, ListedRegion, NamedDirent, OnDamaged, Segment } from "@cfs/namespace";
 import type { Views } from "../views/views.ts";
 
 export type Pages<Item, More = unknown> = AsyncGenerator<{ readonly items: readonly Item[] } & More, void, void>;
@@ -23,12 +23,12 @@ export function inodePages(state: KvState, after: InodeNumber | 0, limit: number
   return pagesOf(limit, (last) => listInodeNumbers(state, last ?? after, limit));
 }
 
-export function regionPages(state: KvState, limit: number): ListPages<ListedRegion> {
-  return pagesOf(limit, (last) => listRegions(state, last, limit));
+export function regionPages(state: KvState, limit: number, onDamaged?: OnDamaged): ListPages<ListedRegion> {
+  return pagesOf(limit, (last) => listRegions(state, last, limit, onDamaged));
 }
 
-export function segmentPages(state: KvState, limit: number): ListPages<Segment> {
-  return pagesOf(limit, (last) => listSegments(state, last?.id ?? 0, limit));
+export function segmentPages(state: KvState, limit: number, onDamaged?: OnDamaged): ListPages<Segment> {
+  return pagesOf(limit, (last) => listSegments(state, last?.id ?? 0, limit, onDamaged));
 }
 
 /**

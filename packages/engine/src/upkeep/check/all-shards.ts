@@ -56,7 +56,7 @@ function* soundIn(page: Page, onDamaged: OnDamaged | undefined): Generator<Segme
   }
 }
 
-/** A damaged record ends the search. The check then reports it, and queues what it finds itself. */
+/** A damaged sum ends the search. The check then reports it, and queues what it finds itself. */
 function unlessDamaged(reason: unknown): number {
   if (reason instanceof CfsError && reason.code === "CORRUPT") return 0;
   throw reason;

@@ -9,7 +9,7 @@
  */
 import { CfsError, isScrubOverdue, scrubDueMs, scrubPeriodMsDefault, scrubRate, windowsOf } from "@cfs/core";
 import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
-import { listSegmentsToCheck } from "@cfs/namespace";
+import { listSegmentsToCheck, soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { fragmentBlockBytes } from "@cfs/storage";
@@ -231,7 +231,7 @@ export class Scrubber {
   async #checkNext(shard: Shard, pass: Pass): Promise<"more" | "waits" | "done"> {
     const mustSkip = (segment: Segment): boolean => segment.liveBytes > 0 && needsAwayNode(this.#parts.segments, segment);
     const count = this.#segmentsAtOnce;
-    const again = pass.skipped.slice(0, count).flatMap((id) => shard.state.segment(id) ?? []);
+    const again = pass.skipped.slice(0, count).flatMap((id) => soundSegment(shard.state, id) ?? []);
     if (pass.skipped.length > 0 && !again.some(mustSkip)) {
       if (!(await this.#check(shard, again))) return "waits";
       pass.skipped.splice(0, count);

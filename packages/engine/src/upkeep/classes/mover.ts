@@ -8,6 +8,7 @@
  */
 import { CfsError, progressOf } from "@cfs/core";
 import type { Logger, Progress, SegmentId } from "@cfs/core";
+import { soundSegment } from "@cfs/namespace";
 import type { RestBytes, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Target } from "@cfs/storage";
@@ -223,7 +224,7 @@ export class Mover {
     let postponedCount = 0;
     for (const id of survey.due.keys()) {
       if (await isOutdated()) return;
-      const segment = shard.state.segment(id);
+      const segment = soundSegment(shard.state, id);
       if (segment !== null && needsAwayNode(store, segment)) {
         // The return of the node changes the planner, which begins another survey.
         survey.settle(id, "waits");

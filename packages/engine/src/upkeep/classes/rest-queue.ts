@@ -7,7 +7,7 @@
  */
 import { shardKeyCount } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { listRegions, live, parcelOf, parcelRegions, restSlots } from "@cfs/namespace";
+import { listRegions, live, parcelOf, parcelRegions, restSlots, skipDamaged } from "@cfs/namespace";
 import type { ChangeRests, KvState, ListedParcel, ListedRegion, RestBytes, RestVerdict } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import type { Shard } from "@cfs/replication";
@@ -117,7 +117,7 @@ export class RestQueue {
     const stamp = this.#stampFor(settingsNumber);
     if (stamp !== rests.head.stamp) await this.#change({ stamp });
     for (let walk; (walk = rests.head.walk) !== "ended" && this.#isWanted();) {
-      const page = await listRegions(shard.state, walk === "begins" ? null : walk, regionsPerPage);
+      const page = await listRegions(shard.state, walk === "begins" ? null : walk, regionsPerPage, skipDamaged);
       const last = page[regionsPerPage - 1];
       await this.#change({
         stamp,
@@ -193,7 +193,7 @@ export class RestQueue {
   async patrol(): Promise<boolean> {
     const { shard, newSurvey } = this.#parts;
     if (!this.#isWanted() || this.#seen.hasReady) return false;
-    const page = await listRegions(shard.state, this.#patrolled, patrolRegions);
+    const page = await listRegions(shard.state, this.#patrolled, patrolRegions, skipDamaged);
     this.#patrolled = page[patrolRegions - 1] ?? null;
     await shard.state.prefetch(page, touch);
     const isAstray = (listed: ListedRegion): boolean => {

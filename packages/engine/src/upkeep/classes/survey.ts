@@ -4,6 +4,7 @@
  * come in the order of their files, and so a file's bytes meet in the copies.
  */
 import type { SegmentId } from "@cfs/core";
+import { soundSegment } from "@cfs/namespace";
 import type { KvState, ListedRegion, RestBytes, Segment } from "@cfs/namespace";
 import { isCold, isSameCode } from "@cfs/storage";
 import type { Goal, Goals } from "../../io/placement/goals.ts";
@@ -56,7 +57,7 @@ export class Survey {
     for (const { source, lengthBytes } of region.extents)
       if (source.kind === "chunk") used.set(source.segment, (used.get(source.segment) ?? 0) + lengthBytes);
     for (const [id, bytes] of used) {
-      const segment = this.#state.segment(id);
+      const segment = soundSegment(this.#state, id);
       if (segment === null || segment.places.length === 0) continue;
       const { verdict, target, isResting, dueSec } = this.#goals.of(segment, [{ ino }]);
       if ((target?.m ?? 0) <= segment.m && this.#isOverruled(id)) continue;

@@ -4,7 +4,7 @@
  * The lists of parcels say where to look. Invariant: they count only if they lead to as many bytes
  * as the counters have. Otherwise all regions are read.
  */
-import { listLogRuns, parcelRegions, regionBytes, runOf } from "@cfs/namespace";
+import { listLogRuns, parcelRegions, regionBytes, runOf, skipDamaged } from "@cfs/namespace";
 import type { KvState, ListedRegion, LogRunUse, Parcel } from "@cfs/namespace";
 import { regionPages } from "../../shards/walk/pages.ts";
 import type { PackItem } from "./pack-queue.ts";
@@ -55,5 +55,5 @@ export async function* leftWrites(state: KvState): AsyncGenerator<readonly PackI
     yield found;
     return;
   }
-  for await (const { items } of regionPages(state, regionsPerPage)) yield writesIn(items);
+  for await (const { items } of regionPages(state, regionsPerPage, skipDamaged)) yield writesIn(items);
 }

@@ -14,7 +14,7 @@
  */
 import { CfsError, inParallel, Serial, slicesOf, windowsOf } from "@cfs/core";
 import type { Budget, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { allExtents } from "@cfs/namespace";
+import { allExtents, soundSegment } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable, Target } from "@cfs/storage";
@@ -144,7 +144,7 @@ export class Compactor {
       const made: SegmentId[] = [];
       const { planner } = this.#parts.store;
       const count = this.#copyCount;
-      const lengthMin = segmentsPerCopy(ids.flatMap((id) => this.#parts.shards.ofSegment(id).state.segment(id) ?? []));
+      const lengthMin = segmentsPerCopy(ids.flatMap((id) => soundSegment(this.#parts.shards.ofSegment(id).state, id) ?? []));
       await inParallel(isJoin ? [ids] : slicesOf(ids, Math.max(lengthMin, Math.ceil(ids.length / count))), count, async (some) => {
         const copy = this.newCopy();
         copy.onStored = (id) => void made.push(id);
@@ -165,7 +165,7 @@ export class Compactor {
 
   async #addForGain(copy: SegmentCopy, id: SegmentId, isJoin: boolean): Promise<boolean> {
     const { shards, store, goals, walk } = this.#parts;
-    const segment = shards.ofSegment(id).state.segment(id);
+    const segment = soundSegment(shards.ofSegment(id).state, id);
     if (segment === null || segment.liveBytes === 0 || segment.places.length === 0 || this.isResting(id) || walk.isWanted(id)) return false;
     const references = await this.referencesOf(segment);
     if (references === "later") return false;
@@ -227,20 +227,32 @@ export class Compactor {
     const { shards } = this.#parts;
     const crowds = segments.filter(isCrowded).map((segment) => ({ id: segment.id, count: referenceCountOf(segment) }));
     const copy = this.newCopy();
+    let failure: CfsError | null = null;
     for (const segment of segments) {
-      if (!this.isReadyFor(segment.id)) continue;
-      const references = await this.referencesOf(segment);
-      if (references === "later") continue;
-      const chunks = byChunk(references).map((group) => ({ references: group, goal: this.#parts.goals.of(segment, group) }));
-      this.#resting.add(segment.id, chunks.some(({ goal }) => goal.target === null) ? retryMs : undefined);
-      begun.push(segment.id);
-      await copy.add(segment, chunks);
-      if (references.length > 0) this.segmentsCompacted++;
+      try {
+        if (this.isReadyFor(segment.id)) await this.#addTo(copy, segment, begun);
+      } catch (reason) {
+        // One that cannot be read must not hold up its neighbours, which would come with it again.
+        if (!(reason instanceof CfsError) || (reason.code !== "IO" && reason.code !== "CORRUPT")) throw reason;
+        this.#resting.add(segment.id, retryMs);
+        failure ??= reason;
+      }
     }
     await copy.flush();
     // Users that the sample did not stand for need another copy.
     for (const { id, count } of crowds)
       if (shards.hasSegment(id) && referenceCountOf(shards.ofSegment(id).state.segment(id)) < count) this.#resting.add(id, retryMs);
+    if (failure !== null) throw failure;
+  }
+
+  async #addTo(copy: SegmentCopy, segment: Segment, begun: SegmentId[]): Promise<void> {
+    const references = await this.referencesOf(segment);
+    if (references === "later") return;
+    const chunks = byChunk(references).map((group) => ({ references: group, goal: this.#parts.goals.of(segment, group) }));
+    this.#resting.add(segment.id, chunks.some(({ goal }) => goal.target === null) ? retryMs : undefined);
+    begun.push(segment.id);
+    await copy.add(segment, chunks);
+    if (references.length > 0) this.segmentsCompacted++;
   }
 
   /**

@@ -6,7 +6,7 @@
  * takes these segments by their grades, within the reserve.
  */
 import type { SegmentId } from "@cfs/core";
-import { holedRange, mayBeHoled, segmentOfKey } from "@cfs/namespace";
+import { holedRange, mayBeHoled, segmentOfKey, soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Compactor } from "./compactor.ts";
@@ -89,7 +89,7 @@ export class HoledSegments {
     place.nextLapMs = this.#nowMs + lapEveryMs;
     let count = 0;
     for (; count < countMax && place.ids.length > 0 && !place.settling.isFull; count++) {
-      const segment = shard.state.segment(place.ids.shift() as SegmentId);
+      const segment = soundSegment(shard.state, place.ids.shift() as SegmentId);
       if (segment === null || !mayBeHoled(segment) || !hasThinPart(segment)) continue;
       place.settling.add(segment, this.#nowMs);
       // Its copy may fail, or may not pay with the drives of that moment.

@@ -9,7 +9,7 @@
  */
 import { errnoByCode, inParallel } from "@cfs/core";
 import type { Budget, ClientId, InodeNumber, Logger } from "@cfs/core";
-import { listOrphans } from "@cfs/namespace";
+import { listOrphans, skipDamaged } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { openSessionIn } from "@cfs/session/server";
@@ -157,7 +157,7 @@ export class Reclaimer {
     const { state } = shard;
     let after: InodeNumber | 0 = 0;
     for (;;) {
-      const page = await listOrphans(state, after, 256);
+      const page = await listOrphans(state, after, 256, skipDamaged);
       const due = page.filter(({ owner }) => owner === clientId || state.session(owner) === null);
       await Promise.all(due.map(({ ino, owner }) => this.#reapOrHandOver(shard, ino, owner)));
       if (page.length < 256) return;

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Logger, SegmentId } from "@cfs/core";
-import { isLarge, shardOfSegment } from "@cfs/namespace";
+import { isLarge, shardOfSegment, soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { wideRawBytesMax } from "@cfs/native";
 import { isCold } from "@cfs/storage";
@@ -109,7 +109,7 @@ export class SegmentCopy {
 
   /** Copies, so that no buffer of the pool is held while others are waited for. */
   async #read(spans: readonly Span[]): Promise<(readonly [Span, Uint8Array])[]> {
-    const { reads, logger } = this.#parts;
+    const { reads } = this.#parts;
     const { ino } = spans[0] as Span;
     let endBytes = 0;
     const joined = spans.map((span) => ({ ...span, offsetBytes: (endBytes += span.lengthBytes) - span.lengthBytes }));
@@ -121,11 +121,21 @@ export class SegmentCopy {
     } catch (reason) {
       // A mount may have packed a chunk that does not unpack. It must not hold up other data.
       if (CfsError.from(reason).code !== "CORRUPT") throw reason;
-      if (spans.length === 1) logger.warn("a damaged chunk stays in its segment", { ino, reason: CfsError.from(reason).message });
+      if (spans.length === 1) this.#noteDamage(spans[0] as Span, CfsError.from(reason));
       const found: (readonly [Span, Uint8Array])[] = [];
       for (const span of spans.length === 1 ? [] : spans) found.push(...(await this.#read([span])));
       return found;
     }
+  }
+
+  #noteDamage({ ino, source }: Span, reason: CfsError): void {
+    const { state } = this.#parts.shards.ofSegment(source.segment);
+    // Its files may have gone meanwhile.
+    if ((soundSegment(state, source.segment)?.chunks[source.chunkIndex]?.refs ?? 0) === 0) return;
+    this.#parts.logger.warn("a damaged chunk stays in its segment", { ino, reason: reason.message });
+    state.noteDamage(
+      `inode ${ino} has data that cannot be unpacked, so segment ${source.segment} cannot move; replace or delete that file`,
+    );
   }
 
   async #take(segment: Segment, { target, isResting, source, pieces }: Span, bytes: Uint8Array, coldOwner: ColdOwner): Promise<void> {

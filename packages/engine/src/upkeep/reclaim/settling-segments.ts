@@ -5,6 +5,7 @@
  * Invariant: a segment that never stops changing gets its turn too.
  */
 import type { SegmentId } from "@cfs/core";
+import { soundSegment } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import { turnShareOf } from "./waste-rules.ts";
 
@@ -46,13 +47,13 @@ export class SettlingSegments {
   }
 
   /** Removes and returns those that have settled, for a turn of so many small segments. */
-  take(state: Pick<KvState, "segment">, nowMs: number, countMax: number): Segment[] {
+  take(state: Pick<KvState, "segment" | "noteDamage">, nowMs: number, countMax: number): Segment[] {
     const settled: Segment[] = [];
     let count = 0;
     for (const [id, seen] of this.#seen) {
       if (seen.dueMs > nowMs || count >= countMax) break;
       this.#seen.delete(id);
-      const segment = state.segment(id);
+      const segment = soundSegment(state, id);
       if (segment === null || segment.liveBytes === 0) continue;
       if (segment.liveBytes !== seen.liveBytes && nowMs < seen.latestMs) {
         this.#seen.set(id, { ...seen, liveBytes: segment.liveBytes, dueMs: nowMs + this.#times.quietMs });

@@ -5,7 +5,7 @@
  * until it changes, unless it has segments that could not be copied for the moment.
  */
 import type { Clock, SegmentId } from "@cfs/core";
-import { gradeCount, listWaste, mendKeys, smallList, wasteKey, wasteListsOf } from "@cfs/namespace";
+import { gradeCount, listWaste, mendKeys, readSound, segmentDamage, skipDamaged, smallList, wasteKey, wasteListsOf } from "@cfs/namespace";
 import type { KvKey, Segment, WasteEntry } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { isCold } from "@cfs/storage";
@@ -120,7 +120,8 @@ export class ShardWaste {
     const listed: Listed[] = [];
     const wrong: KvKey[] = [];
     for (const entry of entries) {
-      const segment = state.segment(entry.id);
+      const segment = readSound(state, segmentDamage(entry.id), () => state.segment(entry.id), skipDamaged);
+      if (segment === undefined) continue;
       if (segment !== null && wasteListsOf(segment, segment.liveBytes).includes(entry.list)) listed.push({ ...entry, segment });
       else if (state.derived.has(wasteKey(entry))) wrong.push(wasteKey(entry));
     }

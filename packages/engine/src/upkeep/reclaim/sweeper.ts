@@ -22,7 +22,7 @@ import type { Bounds, FragmentDrive, SegmentStore, ShardTerm } from "@cfs/storag
 import { smallClusterNodesMax } from "../../io/placement/drive-table.ts";
 import type { CallsOf, Team } from "../../shards/team.ts";
 import { ItemPace } from "../check/item-pace.ts";
-import { rangeHeapBytes, UsedPlaces } from "./used-places.ts";
+import { damagedName, rangeHeapBytes, UsedPlaces } from "./used-places.ts";
 import type { SweepWindow, UsedPlacesCalls, UsedPlacesParts, UsedRanges } from "./used-places.ts";
 
 export interface SweeperParts extends UsedPlacesParts {
@@ -185,7 +185,7 @@ export class Sweeper {
       return { share, drive: share.drive, numbers: share.numbers.splice(0, containersPerStep) };
     });
     const window = windowOf(steps);
-    const used = window.length === 0 ? [] : await callsOf.everywhere((calls) => calls.listedRanges(window));
+    const used = window.length === 0 ? [] : await callsOf.everywhere((calls) => calls.listedRanges(window, true));
     return this.#onEach(run, steps, async ({ share, drive, numbers }) => {
       for (const number of numbers) await this.#sweepContainer(run, drive, number, used);
       await drive.markSwept({ below: share.numbers[0] ?? share.begin, lineage }, by);
@@ -196,6 +196,8 @@ export class Sweeper {
   async #sweepContainer(run: Run, drive: FragmentDrive, container: number, listed: readonly UsedRanges[]): Promise<void> {
     const { index } = drive;
     this.places.mustLast(run.team);
+    // Nobody knows where the fragment of a damaged record ends.
+    if (listed.some((used) => damagedName(index, container) in used)) return void this.#sweptCount++;
     const ids = await drive.strays(container, boundsIn(listed, index, container), run.by).catch((reason: unknown) => {
       const { code, message } = CfsError.from(reason);
       if (code !== "IO" && code !== "CORRUPT") throw reason;

@@ -5,7 +5,7 @@
  */
 import { isDefect } from "@cfs/core";
 import type { Clock, SegmentId } from "@cfs/core";
-import { isLarge, isThin, segmentOfKey, thinRange } from "@cfs/namespace";
+import { isLarge, isThin, segmentOfKey, soundSegment, thinRange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../../shards/shards.ts";
 import type { Compactor } from "./compactor.ts";
@@ -91,7 +91,7 @@ export class ThinSegments {
     const thin = place.settling.take(state, nowMs, countMax).filter(isThin);
     for (let count = thin.reduce((sum, one) => sum + turnShareOf(one), 0); count < countMax && place.ids.length > 0;) {
       const id = place.ids.shift() as SegmentId;
-      const segment = compactor.isReadyFor(id) && !thin.some((one) => one.id === id) ? state.segment(id) : null;
+      const segment = compactor.isReadyFor(id) && !thin.some((one) => one.id === id) ? soundSegment(state, id) : null;
       if (segment === null || !isThin(segment) || (isLarge(segment) && place.settling.add(segment, nowMs))) continue;
       thin.push(segment);
       count += turnShareOf(segment);

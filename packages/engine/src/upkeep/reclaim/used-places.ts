@@ -5,7 +5,17 @@
  */
 import { CfsError, errnoByCode } from "@cfs/core";
 import type { Budget, Logger, SegmentId } from "@cfs/core";
-import { listDerived, mendItemsMax, mendKeys, placeKey, placeRange, segmentOfKey, shardOfSegment } from "@cfs/namespace";
+import {
+  containerOfPlaceKey,
+  listDerived,
+  mendItemsMax,
+  mendKeys,
+  placeKey,
+  placeRange,
+  segmentOfKey,
+  shardOfSegment,
+  skipDamaged,
+} from "@cfs/namespace";
 import type { DerivedPage, FragmentPlace, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { fragmentBlockBytes } from "@cfs/storage";
@@ -31,8 +41,11 @@ export interface UsedPlacesCalls {
   areSegmentsListed(): boolean;
   /** Afterwards no record gets a place in a container that was sealed before. */
   settleForSweep(isPatient: boolean): Promise<void>;
-  /** By the keys. After damage it can lack ranges. */
-  listedRanges(window: SweepWindow): Promise<UsedRanges>;
+  /**
+   * By the keys. After damage it can lack ranges. A container with a fragment of a damaged record
+   * is an error, unless the caller `knowsDamage` and so heeds its `damagedName`.
+   */
+  listedRanges(window: SweepWindow, knowsDamage?: boolean): Promise<UsedRanges>;
   /** By the records of these segments. */
   recordedRanges(drive: number, container: number, ids: readonly SegmentId[]): Promise<UsedRanges>;
   /**
@@ -41,6 +54,8 @@ export interface UsedPlacesCalls {
    */
   usedRanges(window?: SweepWindow): Promise<UsedRanges | null>;
 }
+
+export const damagedName = (drive: number, container: number): string => `${drive}/${container} damaged`;
 
 const keysPerPage = 256;
 /** Two numbers, and the room that their list keeps. */
@@ -59,7 +74,7 @@ export class UsedPlaces {
     this.callsOf = parts.shards.offer<UsedPlacesCalls>({
       areSegmentsListed: () => parts.shards.list.every((shard) => this.#isListed(shard)),
       settleForSweep: (isPatient) => this.#settle(isPatient),
-      listedRanges: (window) => this.#ofAllShards((shard, used) => this.#addListed(shard, used, window)),
+      listedRanges: (window, knowsDamage) => this.#ofAllShards((shard, used) => this.#addListed(shard, used, window, knowsDamage === true)),
       recordedRanges: (drive, container, ids) =>
         this.#ofAllShards((shard, used) => this.#addRecorded(shard, used, { drive, container }, ids)),
       usedRanges: (window) => this.#walked(window),
@@ -108,11 +123,18 @@ export class UsedPlaces {
     return used;
   }
 
-  async #addListed({ state }: Shard, used: UsedRanges, window: SweepWindow): Promise<void> {
+  async #addListed({ state }: Shard, used: UsedRanges, window: SweepWindow, knowsDamage: boolean): Promise<void> {
     for (const { drive, begin, end } of state.usage().segments === 0 ? [] : window) {
       let page: DerivedPage | undefined;
       do {
-        page = await listDerived(state, placeRange(drive, begin, end), page?.next ?? null, keysPerPage);
+        page = await listDerived(
+          state,
+          placeRange(drive, begin, end),
+          page?.next ?? null,
+          keysPerPage,
+          knowsDamage ? skipDamaged : undefined,
+        );
+        for (const key of page.damagedKeys) used[damagedName(drive, containerOfPlaceKey(key))] = [];
         const lost = page.wrongKeys.map(segmentOfKey).find((id) => state.segment(id) === null);
         // The record may be what is damaged, and another replica may still have it.
         if (lost !== undefined)

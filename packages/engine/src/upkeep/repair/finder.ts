@@ -7,7 +7,7 @@
  */
 import { RecentMap } from "@cfs/core";
 import type { Logger, Clock, SegmentId } from "@cfs/core";
-import { shardOfSegment } from "@cfs/namespace";
+import { shardOfSegment, soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Balance, Planner } from "@cfs/storage";
@@ -25,7 +25,7 @@ import { ShardSpreads, topologyFor } from "./shard-spreads.ts";
 import { shardSumsOf } from "./shard-sums.ts";
 
 export interface FinderParts extends Pick<ListPassesParts, "store" | "doneCount" | "isBusy"> {
-  readonly shards: Pick<Shards, "list" | "segments" | "segment" | "hasSegment">;
+  readonly shards: Pick<Shards, "list" | "segments" | "ofSegment" | "hasSegment">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -139,10 +139,18 @@ export class Finder {
     const found = new Findings(this.#situation);
     this.isSmall = this.hasFewSegments;
     if (!this.isSmall) await this.#countListed(census, found, onNarrow);
-    for await (const segment of this.isSmall ? this.#parts.shards.segments() : readRecords(found.unlisted)) {
+    const damaged = new Set<Shard>();
+    const onDamaged = (shard: Shard): void => void damaged.add(shard);
+    for await (const segment of this.isSmall ? this.#parts.shards.segments(onDamaged) : readRecords(found.unlisted, onDamaged)) {
       if (this.#isClosed) break;
       found.readCount++;
       if (census.add(segment).isNarrow) onNarrow?.(segment.id);
+    }
+    // No drive counts as empty while it may have a fragment of a damaged record.
+    for (const shard of damaged) {
+      const sums = await shard.turn(() => shardSumsOf(shard.state));
+      const drives = typeof sums === "object" && sums !== null ? sums.fragmentCounts : census.planner.drives;
+      for (const drive of drives.keys()) census.addLoad(drive, Number(census.loadOf(drive).fragments === 0), 0);
     }
     return found;
   }
@@ -192,7 +200,7 @@ export class Finder {
     const suspects = Map.groupBy(this.#unreadable, shardOfSegment);
     this.#unreadable.clear();
     for (const part of parts.filter(({ shard }) => shard.isLed))
-      for (const segment of suspects.get(part.shard.id)?.flatMap((id) => part.shard.state.segment(id) ?? []) ?? []) part.add(segment);
+      for (const segment of suspects.get(part.shard.id)?.flatMap((id) => soundSegment(part.shard.state, id) ?? []) ?? []) part.add(segment);
     let leftCount = this.exactCountMax;
     for (const { name, holders, length } of listsOf(parts).sort((one, other) => one.length - other.length)) {
       const isShort = (leftCount -= length) >= 0;
@@ -238,7 +246,7 @@ export class Finder {
     const { shards, store } = this.#parts;
     const situation = this.#situation;
     const isOutdated = (): boolean => situation !== this.#situation;
-    if (this.hasFewSegments) return { segments: () => shards.segments(), rankMin: -1, isOutdated };
+    if (this.hasFewSegments) return { segments: () => shards.segments(() => undefined), rankMin: -1, isOutdated };
     const found = isFresh || this.#last.situation !== situation ? new Findings(situation) : this.#last;
     if (found !== this.#last) await this.#countListed(new Census(store.planner, false), found);
     return { segments: () => this.#misplaced(found), rankMin: found.unlisted.length > 0 ? -1 : found.rankMin, isOutdated };
@@ -246,7 +254,8 @@ export class Finder {
 
   async *#misplaced({ misplaced, sampled, toRepair, unlisted, rankMin }: Findings): Segments {
     const { shards, store } = this.#parts;
-    const recordOf = (id: SegmentId): Segment[] => [shards.hasSegment(id) ? shards.segment(id) : null].filter((one) => one !== null);
+    const recordOf = (id: SegmentId): Segment[] =>
+      [shards.hasSegment(id) ? soundSegment(shards.ofSegment(id).state, id) : null].filter((one) => one !== null);
     const isUrgent = (segment: Segment): boolean => store.planner.tolerance(segment).drives < Math.min(segment.m, rankMin);
     // The others come with their list, in the order of the disk.
     for (const id of sampled) yield* recordOf(id).filter((segment) => toRepair.size === 0 || isUrgent(segment));

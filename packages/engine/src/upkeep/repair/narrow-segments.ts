@@ -6,6 +6,7 @@
  * Their cohorts are the durable queue. This is a window on it, which the healer fills.
  */
 import type { SegmentId } from "@cfs/core";
+import { soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
@@ -83,7 +84,7 @@ export class NarrowSegments {
 
   #due(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
-    const segment = shards.hasSegment(id) ? shards.ofSegment(id).state.segment(id) : null;
+    const segment = shards.hasSegment(id) ? soundSegment(shards.ofSegment(id).state, id) : null;
     return segment !== null && isNarrow(store.planner, segment) ? segment : null;
   }
 }

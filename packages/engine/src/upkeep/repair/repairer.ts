@@ -13,7 +13,7 @@
  */
 import { assert, CfsError, pause, Serial, windowsOf } from "@cfs/core";
 import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
-import { isSamePlace, shardOfSegment } from "@cfs/namespace";
+import { isSamePlace, shardOfSegment, soundSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { Balance, SegmentStore } from "@cfs/storage";
 import type { Rates } from "../../io/rates.ts";
@@ -57,7 +57,7 @@ export interface RepairProgress {
 }
 
 export interface RepairerParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segment" | "list" | "hasSegment">;
+  readonly shards: Pick<Shards, "ofSegment" | "list" | "hasSegment">;
   readonly finder: Pick<Finder, "search" | "toBalance" | "hasFewSegments">;
   readonly budget: Budget;
   /** The nodes that move data, and so share the windows of all nodes. */
@@ -133,7 +133,7 @@ export class Repairer {
   /** Null also if its shard has left: the next leader finds the work again. */
   #segment(id: SegmentId): Segment | null {
     const { shards } = this.#parts;
-    return shards.hasSegment(id) ? shards.segment(id) : null;
+    return shards.hasSegment(id) ? soundSegment(shards.ofSegment(id).state, id) : null;
   }
 
   /** The shard has left. */

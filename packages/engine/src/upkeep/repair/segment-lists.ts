@@ -1,8 +1,9 @@
 /**
- * Reads the segments of a drive or of a cohort, in several shards. A shard that goes is left out.
+ * Reads the segments of a drive or of a cohort, in several shards. A shard that goes is left out,
+ * and so is a record that cannot be decoded.
  */
-import { cohortRange, listDerived, listSegments, placeRange } from "@cfs/namespace";
-import type { DerivedEntry, Segment } from "@cfs/namespace";
+import { cohortRange, listDerived, listSegments, placeRange, skipDamaged } from "@cfs/namespace";
+import type { DerivedEntry, OnDamaged, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { pagesOf } from "../../shards/walk/pages.ts";
 
@@ -25,7 +26,7 @@ export function rangeOf(name: ListName): { begin: string; end: string } {
 }
 
 /** The shards share the containers of a drive, so only their merged lists follow the disk. */
-export async function* readList(shards: readonly Shard[], name: ListName): Segments {
+export async function* readList(shards: readonly Shard[], name: ListName, onDamaged: OnDamaged = skipDamaged): Segments {
   const [range, limit] = [rangeOf(name), Math.max(2, Math.ceil(entriesPerPage / shards.length))];
   // The reader with the lowest key is the last.
   const readers: Reader[] = [];
@@ -33,7 +34,7 @@ export async function* readList(shards: readonly Shard[], name: ListName): Segme
   const enter = async (reader: Reader, isFirst = false): Promise<void> => {
     const { shard } = reader;
     for (let isDue = isFirst; isDue || (reader.entries.length === 0 && reader.next !== null); isDue = false) {
-      const page = await shard.turn(() => listDerived(shard.state, range, reader.next, limit));
+      const page = await shard.turn(() => listDerived(shard.state, range, reader.next, limit, onDamaged));
       [reader.entries, reader.next] = [page?.entries.toReversed() ?? [], page?.next ?? null];
     }
     if (reader.entries.length > 0) readers.splice(readers.findLastIndex((other) => keyOf(other) > keyOf(reader)) + 1, 0, reader);
@@ -46,10 +47,10 @@ export async function* readList(shards: readonly Shard[], name: ListName): Segme
 }
 
 /** For shards whose lists are missing or wrong. */
-export async function* readRecords(shards: readonly Shard[]): Segments {
+export async function* readRecords(shards: readonly Shard[], onDamaged?: (shard: Shard) => void): Segments {
   for (const shard of shards) {
     const list = async (last: Segment | null): Promise<Segment[]> =>
-      (await shard.turn(() => listSegments(shard.state, last?.id ?? 0, entriesPerPage))) ?? [];
+      (await shard.turn(() => listSegments(shard.state, last?.id ?? 0, entriesPerPage, () => onDamaged?.(shard)))) ?? [];
     for await (const { items } of pagesOf(entriesPerPage, list)) yield* items;
   }
 }

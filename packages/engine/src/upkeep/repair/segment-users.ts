@@ -5,7 +5,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { live, regionBytes, regionKey, versionsOfRegion } from "@cfs/namespace";
+import { inodeDamage, live, readSound, regionBytes, regionKey, skipDamaged, soundSegment, versionsOfRegion } from "@cfs/namespace";
 import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
@@ -15,7 +15,7 @@ import { regionPages } from "../../shards/walk/pages.ts";
 import { referenceCountOf } from "../reclaim/back-references.ts";
 
 export interface SegmentUsersParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segment" | "team">;
+  readonly shards: Pick<Shards, "ofSegment" | "team">;
   readonly segments: SegmentStore;
 }
 
@@ -37,7 +37,7 @@ export async function usersOf(parts: SegmentUsersParts, ids: readonly SegmentId[
   const { shards } = parts;
   const inodes = new Map<SegmentId, Users>();
   const withoutTable = new Set<SegmentId>();
-  for (const segment of ids.flatMap((id) => shards.segment(id) ?? [])) {
+  for (const segment of ids.flatMap((id) => soundSegment(shards.ofSegment(id).state, id) ?? [])) {
     shards.team.mustLast();
     const found =
       (await inodesByReferences(shards.ofSegment(segment.id).state, segment.id)) ??
@@ -54,7 +54,8 @@ export async function usersOf(parts: SegmentUsersParts, ids: readonly SegmentId[
 /** Looks at a region and its versions. Returns how many extents point at the segment. */
 function addUsersAt(users: Users, state: KvState, id: SegmentId, { ino, index }: Pick<ListedRegion, "ino" | "index">): number {
   let sum = 0;
-  for (const { cut, region } of [{ cut: live, region: state.region(ino, index) }, ...versionsOfRegion(state, ino, index, "chunk")]) {
+  const read = () => [{ cut: live, region: state.region(ino, index) }, ...versionsOfRegion(state, ino, index, "chunk")];
+  for (const { cut, region } of readSound(state, inodeDamage(ino), read, skipDamaged) ?? []) {
     const count = region?.extents.filter(({ source }) => source.kind === "chunk" && source.segment === id).length ?? 0;
     if (count > 0) addUser(users, state, { ino, index, cut });
     sum += count;
@@ -98,7 +99,7 @@ async function inodesByTable({ shards, segments }: SegmentUsersParts, segment: S
 }
 
 async function searchExtents(state: KvState, wanted: ReadonlySet<SegmentId>, inodes: Map<SegmentId, Users>, team: Team): Promise<void> {
-  for await (const { items } of regionPages(state, 1_000)) {
+  for await (const { items } of regionPages(state, 1_000, skipDamaged)) {
     team.mustLast();
     for (const listed of items) {
       for (const { source } of listed.region.extents) {

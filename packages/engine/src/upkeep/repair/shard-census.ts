@@ -5,7 +5,7 @@
  * Invariant: a missing key hides nothing, because its segment then stays in the sums.
  */
 import type { SegmentId } from "@cfs/core";
-import { cohortNameOf, listDerived, spreadIn, writtenDrivesOf } from "@cfs/namespace";
+import { cohortNameOf, listDerived, skipDamaged, spreadIn, writtenDrivesOf } from "@cfs/namespace";
 import type { Cohort, Segment, Topology } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Planner } from "@cfs/storage";
@@ -78,7 +78,7 @@ export class ShardCensus {
     const { state } = this.shard;
     const isUnspread = typeof name === "string" && this.unspread.includes(name);
     let count = 0;
-    for await (const segment of readList([this.shard], name)) {
+    for await (const segment of readList([this.shard], name, () => void count++)) {
       if (!isWanted()) return;
       count++;
       if (!isUnspread) this.add(segment);
@@ -101,7 +101,7 @@ export class ShardCensus {
     const own = cursors.get(this.shard) ?? new Map<ListName, string | null>();
     if (own.size > cursorsMax) own.clear();
     const cursor = own.get(name) ?? null;
-    const { entries, next } = await listDerived(this.shard.state, rangeOf(name), cursor, count);
+    const { entries, next } = await listDerived(this.shard.state, rangeOf(name), cursor, count, skipDamaged);
     cursors.set(this.shard, own.set(name, next));
     if (entries.length === 0 && next === null && cursor !== null) return this.readSample(name, count);
     this.samples.set(

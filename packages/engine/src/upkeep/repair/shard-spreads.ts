@@ -3,7 +3,7 @@
  * when labels or classes have changed. Their cohorts are the queue, so it needs no cursor.
  */
 import type { Clock } from "@cfs/core";
-import { cohortRange, listDerived } from "@cfs/namespace";
+import { cohortRange, listDerived, skipDamaged } from "@cfs/namespace";
 import type { DriveSite, Topology } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { domainOf, hostOf } from "@cfs/storage";
@@ -82,7 +82,7 @@ export class ShardSpreads {
 
 async function takePage(shard: Shard, { topology, names }: Due): Promise<boolean> {
   const [[name, cursor] = ["", null]] = names;
-  const page = name === "" ? null : await listDerived(shard.state, cohortRange(name), cursor, segmentsPerPage);
+  const page = name === "" ? null : await listDerived(shard.state, cohortRange(name), cursor, segmentsPerPage, skipDamaged);
   if (page === null || page.next === null) names.delete(name);
   else names.set(name, page.next);
   const segments = page?.entries.map(({ segment }) => segment.id) ?? [];

@@ -3,7 +3,7 @@
  *
  * Invariant: a drive or a cohort counts as empty only if its sum and its range of keys both say so.
  */
-import { cohortsOf, listDerived, listSums, rangesBetween, segmentSumsOf } from "@cfs/namespace";
+import { cohortsOf, listDerived, listSums, rangesBetween, segmentSumsOf, skipDamaged } from "@cfs/namespace";
 import type { Cohort, KvState, SegmentSums } from "@cfs/namespace";
 import { rangeOf } from "./segment-lists.ts";
 
@@ -60,6 +60,8 @@ function faultOfSums({ cohorts, codes, drives }: ShardSums): string | null {
 async function faultOfKeys(state: KvState, { cohorts, fragmentCounts }: ShardSums): Promise<string | null> {
   const [ofDrives, ofCohorts] = [Array.from(fragmentCounts.keys(), rangeOf), cohorts.map(({ name }) => rangeOf(name))];
   const gaps = [...rangesBetween("p", ofDrives), ...rangesBetween("n", ofCohorts)];
-  const pages = await Promise.all(gaps.map((range) => listDerived(state, range, null, strayKeysMax)));
-  return pages.some(({ entries, next }) => entries.length > 0 || next !== null) ? "a list that has no sum" : null;
+  const pages = await Promise.all(gaps.map((range) => listDerived(state, range, null, strayKeysMax, skipDamaged)));
+  return pages.some(({ entries, damagedKeys, next }) => entries.length + damagedKeys.length > 0 || next !== null)
+    ? "a list that has no sum"
+    : null;
 }

@@ -2,7 +2,7 @@
  * Which fragments to look at on a drive that comes back. What happens to an absent drive hits many
  * of them: it is wiped, an older copy takes its place, or its newest containers are gone.
  */
-import { listDerived, placeRange } from "@cfs/namespace";
+import { listDerived, placeRange, skipDamaged } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { readList, readRecords } from "./segment-lists.ts";
@@ -29,7 +29,7 @@ export async function* spotChecksOf(shards: readonly Shard[], drive: number): Se
   const listed = shards.filter(isListed);
   for (const shard of listed) newest = (await shard.turn(() => lastContainer(shard.state, drive, newest))) ?? newest;
   const read = async (shard: Shard, begin: number, end: number, limit: number): Promise<Segment[]> => {
-    const page = await shard.turn(() => listDerived(shard.state, placeRange(drive, Math.max(1, begin), end), null, limit));
+    const page = await shard.turn(() => listDerived(shard.state, placeRange(drive, Math.max(1, begin), end), null, limit, skipDamaged));
     return (
       page?.entries
         .map(({ segment }) => segment)
