@@ -43,11 +43,12 @@ export class GroupRemains {
   }
 
   /** Applies what follows the state of the machine, and returns where that ends. */
-  replay(machine: NamespaceMachine): LogPosition {
+  replay(machine: NamespaceMachine, indexMax: number = Infinity): LogPosition {
     const { snapshot } = this;
     let index = machine.appliedIndex;
     let term = snapshot?.index === index ? snapshot.term : (this.#entries.get(index)?.term ?? machine.terms.of(index));
     for (let next = this.#entries.get(index + 1); next !== undefined && next.term >= term; next = this.#entries.get(index + 1)) {
+      if (next.index > indexMax) break;
       ({ index, term } = next);
       const envelope = next.kind === entryKinds.command ? decodeEnvelope(next.data) : null;
       machine.apply(

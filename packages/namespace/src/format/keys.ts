@@ -449,7 +449,7 @@ export function kindRange(letter: string): { begin: KvKey; end: KvKey } {
 }
 
 /** All regions or all bitmaps of one file, or what the trash has of one directory. */
-export function fileRange(letter: "E" | "N" | "u", ino: InodeNumber): { begin: KvKey; end: KvKey } {
+export function fileRange(letter: "E" | "M" | "N" | "u", ino: InodeNumber): { begin: KvKey; end: KvKey } {
   return { begin: `${letter}${big8(ino)}`, end: `${letter}${big8(ino + 1)}` };
 }
 

@@ -5,8 +5,8 @@ import type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, SnapshotKv
 
 export class OverlayKv implements SnapshotKv {
   readonly #below: KvReader;
-  readonly #own = new MemoryKv();
-  readonly #hidden = new Set<KvKey>();
+  #own = new MemoryKv();
+  #hidden = new Set<KvKey>();
 
   constructor(below: KvReader) {
     this.#below = below;
@@ -14,6 +14,13 @@ export class OverlayKv implements SnapshotKv {
 
   get(key: KvKey): Uint8Array | null {
     return (this.#hidden.has(key) ? this.#own : this.#below).get(key);
+  }
+
+  /** The same writes over another reader of the same records. */
+  over(below: KvReader): OverlayKv {
+    const other = new OverlayKv(below);
+    [other.#own, other.#hidden] = [this.#own, this.#hidden];
+    return other;
   }
 
   async scan({ begin, end, limit }: KvRange): Promise<readonly KvEntry[]> {

@@ -49,6 +49,7 @@ async function load(own: OwnSurvivor, settings: TierSettings, job: Job, stack: A
     replicas: chains.map(({ shard, index, term }) => ({ shard, index, term: head?.epoch === 0 ? 0 : term, termMax: term, voters: [] })),
     states: spaces.map((space) => new KvState(space, smallCaches)),
     records: ({ shard, begin }) => recordsFrom(spaces[shard], begin),
+    soundRecords: async ({ shard, begin }) => ({ records: await recordsFrom(spaces[shard], begin), gaps: [] }),
     payload: async ({ shard, index }) => {
       const bytes = spaces[shard]?.get(payloadKey(index));
       return bytes ? base64(bytes) : null;

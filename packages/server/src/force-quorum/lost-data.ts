@@ -1,5 +1,5 @@
 /** Which bytes the repaired cluster cannot read, judged by the records and not by the fragments. */
-import { decodeSegment } from "@cfs/namespace";
+import { decodeSegment, soundSegment } from "@cfs/namespace";
 import type { Inode, Segment } from "@cfs/namespace";
 import { storedSpanOf } from "@cfs/storage";
 import { fragmentRanges } from "@cfs/storage/remains";
@@ -7,6 +7,7 @@ import { findGaps, recordPages } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
 import { Gaps } from "../remains/finding.ts";
 import { applyOffline } from "../remains/open-transactions.ts";
+import { unlessDamaged } from "../remains/past-damage.ts";
 import type { TreeRemains } from "../remains/tree-remains.ts";
 import type { BucketShards } from "./bucket-shards.ts";
 import type { NewShard } from "./new-shard.ts";
@@ -32,8 +33,10 @@ export class LostData {
       for (const shard of shards) {
         await shard.save();
         for await (const page of recordPages(shard.space, "S")) {
-          for (const segment of page.map(({ value }) => decodeSegment(value)))
-            if (fromBucket.includes(shard.number) || !this.#isOnDrives(segment)) change(shard, segment);
+          for (const { value } of page) {
+            const segment = await unlessDamaged(() => decodeSegment(value));
+            if (segment !== null && (fromBucket.includes(shard.number) || !this.#isOnDrives(segment))) change(shard, segment);
+          }
           await shard.save();
         }
       }
@@ -60,10 +63,10 @@ export class LostData {
 
   async gapsOf(tree: TreeRemains, inode: Inode): Promise<Gaps> {
     const gaps = new Gaps();
-    for await (const pieces of tree.regionsOf(inode)) {
+    for await (const pieces of tree.regionsOf(inode, (beginBytes, endBytes) => gaps.add(beginBytes, endBytes))) {
       for (const { offsetBytes, lengthBytes, source } of pieces) {
         if (source.kind !== "chunk") continue;
-        const segment = tree.stateOf(inode.ino).segment(source.segment);
+        const segment = soundSegment(tree.stateOf(inode.ino), source.segment);
         const chunk = segment?.chunks[source.chunkIndex];
         if (segment === null || chunk === undefined) gaps.add(offsetBytes, offsetBytes + lengthBytes);
         if (segment === null || chunk === undefined || this.#isOnDrives(segment) || this.#isInBucket(segment)) continue;

@@ -6,7 +6,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
-import type { Dirent } from "@cfs/namespace";
+import type { Dirent, ProblemMend } from "@cfs/namespace";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
 import type { Finding } from "../remains/finding.ts";
@@ -98,6 +98,8 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
   return found;
 }
 
+const wouldFree = ({ lost, state }: NewShard, mend: ProblemMend): boolean => lost.wouldFree(state, mend);
+
 /** What `cfs fsck --repair` does on a server. */
 async function mendCounts({ shards, job, report }: MendParts): Promise<void> {
   beginPhase(job, "check", 0);
@@ -113,7 +115,7 @@ async function mendCounts({ shards, job, report }: MendParts): Promise<void> {
       { problemsMax, signal: job.signal },
     );
     const mends = problems.flatMap(({ shard, mends: own }) =>
-      own.filter(({ kind }) => kind !== "reconnect").map((mend) => ({ shard, mend })),
+      own.filter((mend) => mend.kind !== "reconnect" && !wouldFree(shards[shard] as NewShard, mend)).map((mend) => ({ shard, mend })),
     );
     if (mends.length === 0 || round === roundsMax) {
       for (const { what, id, message } of problems) report({ kind: "note", reason: `cfs fsck will report: ${what} ${id}: ${message}` });

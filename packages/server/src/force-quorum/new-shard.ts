@@ -3,22 +3,28 @@ import { assert, ByteWriter, silentLogger, systemClock, systemRandom } from "@cf
 import type { SegmentId } from "@cfs/core";
 import {
   appliedKey,
+  comparisonKey,
   drawStamp,
   entriesPerRun,
-  comparisonKey,
   keyAfter,
   KvState,
   listRegions,
+  pastLostCounts,
   payloadKey,
   regionBytes,
-  pastLostCounts,
+  relistVersions,
   runOf,
+  skipDamaged,
+  usageKey,
 } from "@cfs/namespace";
 import type { KeySpace, ListedRegion, Segment, SnapshotKv, Superblock, Swap } from "@cfs/namespace";
 import { NamespaceMachine, stateSpace } from "@cfs/replication";
 import { recordPages, smallCaches } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
 import { applyOffline } from "../remains/open-transactions.ts";
+import { unlessDamaged } from "../remains/past-damage.ts";
+import type { KeyGap } from "../remains/past-damage.ts";
+import { LostRecords } from "./lost-records.ts";
 import { writesOf } from "./survivor-calls.ts";
 import type { ShardSource } from "./survivor-calls.ts";
 
@@ -30,6 +36,7 @@ export class NewShard {
   readonly number: number;
   readonly space: KeySpace;
   state: KvState;
+  lost: LostRecords = new LostRecords([]);
   readonly #store: SnapshotKv;
 
   constructor(store: SnapshotKv, number: number) {
@@ -51,24 +58,38 @@ export class NewShard {
     await this.#store.whenRoom?.();
   }
 
-  /** Replaces all records. Sessions stay out: mounts may remember what the state has lost. */
-  async fill(source: ShardSource, { signal, progress }: Job): Promise<void> {
+  /** Replaces all records. The sources are of one moment, so each can stand in for another. */
+  async fill(sources: readonly ShardSource[], job: Job): Promise<void> {
     for await (const page of recordPages(this.space, null)) {
       this.space.write(page.map(({ key }) => ({ key, value: null })));
       await this.#store.whenRoom?.();
     }
-    for (let begin = ""; ;) {
+    let missing: KeyGap[] = [{ begin: "", end: "\xff" }];
+    for (const source of sources) for (const range of missing.splice(0)) missing = [...missing, ...(await this.#copy(source, range, job))];
+    const lost = (this.lost = new LostRecords(missing));
+    if (missing.length > 0) await relistVersions(this.space, (key) => lost.has(key));
+    this.state = new KvState(this.space, smallCaches);
+  }
+
+  /** Returns what it could not read. Sessions stay out: mounts may remember what is lost. */
+  async #copy(source: ShardSource, { begin: first, end }: KeyGap, { signal, progress }: Job): Promise<KeyGap[]> {
+    // Several pages can meet the same gap.
+    const begins = new Map<string, string>();
+    for (let begin = first; begin < end;) {
       signal.throwIfAborted();
-      const writes = writesOf(await source.records({ shard: this.number, begin }));
-      const last = writes.at(-1);
-      if (last === undefined) break;
+      const request = { shard: this.number, begin };
+      const whole = await unlessDamaged(() => source.records(request));
+      const { records, gaps } = whole === null ? await source.soundRecords(request) : { records: whole, gaps: [] };
+      for (const gap of gaps) if (gap.begin < end && !begins.has(gap.end)) begins.set(gap.end, gap.begin);
+      const writes = writesOf(records);
       // All replicas begin anew, so no difference between them is left.
-      this.space.write(writes.filter(({ key }) => !key.startsWith("C") && key !== comparisonKey));
+      this.space.write(writes.filter(({ key }) => key < end && !key.startsWith("C") && key !== comparisonKey));
       progress.doneBytes += writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
-      begin = keyAfter(last.key);
+      const last = writes.at(-1);
+      begin = last === undefined ? end : keyAfter(last.key);
       await this.#store.whenRoom?.();
     }
-    this.state = new KvState(this.space, smallCaches);
+    return Array.from(begins, ([behind, begin]) => ({ begin, end: behind < end ? behind : end }));
   }
 
   /** For a shard of which nothing is left. */
@@ -90,7 +111,8 @@ export class NewShard {
   /** Makes records of the payloads that files use, as a restore does. */
   async gatherPayloads(sources: readonly ShardSource[]): Promise<void> {
     this.state.setSuperblock({ ...this.superblock, nextSegment: this.superblock.nextSegment + skippedSegments });
-    if (this.state.usage().journalLiveBytes === 0) return;
+    await this.#giveUpLostRegions();
+    if (this.state.usage().journalLiveBytes === 0 && !this.lost.has(usageKey)) return;
     const machine = await NamespaceMachine.open(
       { kv: this.#store, clock: systemClock(), logger: silentLogger, caches: smallCaches },
       this.number + 1,
@@ -106,7 +128,7 @@ export class NewShard {
     };
     let page: readonly ListedRegion[] = [];
     do {
-      page = await listRegions(this.state, page.at(-1) ?? null, pageSize);
+      page = await listRegions(this.state, page.at(-1) ?? null, pageSize, skipDamaged);
       for (const { ino, index, region } of page) {
         const lost: Omit<Swap, "to">[] = [];
         for (const { offsetBytes, lengthBytes, source } of region.extents)
@@ -116,6 +138,20 @@ export class NewShard {
         await this.save();
       }
     } while (page.length === pageSize);
+  }
+
+  /** They would read as holes. */
+  async #giveUpLostRegions(): Promise<void> {
+    // This number was skipped, so no counter goes down when the extents leave it.
+    const from = { kind: "chunk", segment: (this.superblock.nextSegment - 1) as SegmentId, chunkIndex: 0, rawOffsetBytes: 0 } as const;
+    for await (const { inode, index } of this.lost.regionsIn(this.state)) {
+      const [{ ino }, offsetBytes] = [inode, index * regionBytes];
+      const lengthBytes = Math.min(regionBytes, inode.inlineBytes || inode.sizeBytes - offsetBytes);
+      if (inode.inlineBytes > 0) this.state.changeHint({ ...inode, inlineBytes: 0, hasExtents: true });
+      this.state.setRegion(ino, index, { extents: [{ offsetBytes: 0, lengthBytes, source: from }] });
+      this.#giveUp([{ ino, offsetBytes, lengthBytes, from }]);
+      await this.save();
+    }
   }
 
   /**

@@ -42,8 +42,9 @@ async function ask(
   const [greeted] = await Promise.allSettled([client.call(survivorService.greet, null, probe)]);
   if (greeted.status === "fulfilled") {
     const records: Found["records"] = (request) => client.call(survivorService.records, request, call);
+    const soundRecords: Found["soundRecords"] = (request) => client.call(survivorService.soundRecords, request, call);
     const payload: Found["payload"] = (request) => client.call(survivorService.payload, request, call);
-    return greeted.value.clusterId === own.drives.clusterId ? { address, greeting: greeted.value, records, payload } : null;
+    return greeted.value.clusterId === own.drives.clusterId ? { address, greeting: greeted.value, records, soundRecords, payload } : null;
   }
   const { nodes } = await client.call(adminService.nodeList, {}, probe).catch(() => refuse(address, greeted.reason));
   return own.secrets !== null || nodes.some(({ nodeId }) => known.has(nodeId)) ? "runs" : null;

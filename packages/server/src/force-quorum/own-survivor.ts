@@ -17,6 +17,8 @@ import type { NodeSecrets } from "@cfs/trust";
 import { openDriveKeys } from "../encrypted-places.ts";
 import type { ServerOptions } from "../main.ts";
 import { NodeRemains } from "../remains/node-remains.ts";
+import { unlessDamaged } from "../remains/past-damage.ts";
+import type { KeyGap } from "../remains/past-damage.ts";
 import { AuthorityKeys } from "../trust/authority-secret.ts";
 import { SecretsFiles } from "../trust/secrets-files.ts";
 import { UnlistedNodes } from "../trust/unlisted-nodes.ts";
@@ -170,8 +172,18 @@ export class OwnSurvivor {
         isBound: remains === null,
       },
       records: ({ shard, begin }) => recordsFrom(remains?.replicas.get(shard)?.machine.space, begin),
+      soundRecords: async ({ shard, begin }) => {
+        const gaps: KeyGap[] = [];
+        return {
+          records: await recordsFrom(
+            remains?.soundRecords(shard, (gap) => void gaps.push(gap)),
+            begin,
+          ),
+          gaps,
+        };
+      },
       payload: async ({ shard, ...position }) => {
-        const bytes = await remains?.readPayload(shard, position);
+        const bytes = await unlessDamaged(() => remains?.readPayload(shard, position));
         return bytes ? base64(bytes) : null;
       },
     };

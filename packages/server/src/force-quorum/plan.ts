@@ -72,10 +72,14 @@ function hasMajority(offer: Offer | undefined, survivors: readonly Found[]): boo
   return lists.length > 0 && lists.every((voters) => 2 * voters.filter((node) => sound.includes(node)).length > voters.length);
 }
 
+function sourcesOfNewest(offers: readonly Offer[]): ShardSource[] {
+  return offers.filter((offer) => newestFirst(offers[0] as Offer, offer) === 0).map(({ source }) => source);
+}
+
 /** The bucket has neither the members of the cluster nor its own address. */
 async function takeFirstShard(first: NewShard, bucket: BucketShards, job: Job): Promise<void> {
   const [trust, settings] = [first.state.trust(), first.state.tierSettings()];
-  await first.fill(bucket, job);
+  await first.fill([bucket], job);
   first.state.setTrust({ ...trust, audited: new Map() });
   first.state.setTierRecord(tierKey, settings);
 }
@@ -89,7 +93,7 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
     throw new CfsError("NO_DATA", "no survivor has the first shard, which lists the servers and drives", {
       details: { next: "with a bucket: cfs repair --from-s3; else: cfs salvage --help" },
     });
-  await first.fill(top.source, job);
+  await first.fill(sourcesOfNewest(offersFor(0)), job);
   const { clusterId, shardCount } = first.superblock;
   const shards = Array.from({ length: shardCount }, (_, shard) => (shard === 0 ? first : new NewShard(store, shard)));
   const shardsWith = (isIt: (best: Offer | undefined) => boolean): number[] =>
@@ -116,7 +120,8 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   for (const shard of shards) {
     const sources = offersFor(shard.number).map(({ source }) => source);
     if (sources[0] === undefined) shard.create(before);
-    else if (shard !== first) await shard.fill(sources[0], job);
+    else if (shard !== first) await shard.fill(sourcesOfNewest(offersFor(shard.number)), job);
+    if (shard.lost.gaps.length > 0) parts.report({ kind: "lost", path: `shard ${shard.number}`, reason: shard.lost.text });
     mustKnowRules(shard.superblock.rulesVersion);
     shard.state.setSuperblock({ ...shard.superblock, clusterId });
     await shard.gatherPayloads(sources);

@@ -8,6 +8,7 @@ import type { LogPosition } from "@cfs/replication";
 import type { MessageCodec, UnaryMethod } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import type { ReplicaFacts } from "../remains/node-remains.ts";
+import type { KeyGap } from "../remains/past-damage.ts";
 
 export interface Greeting {
   readonly clusterId: string;
@@ -41,10 +42,18 @@ export interface Order {
   readonly secrets: NodeSecrets | null;
 }
 
+export interface SoundRecords {
+  readonly records: Records;
+  /** They can lie behind the last record. */
+  readonly gaps: readonly KeyGap[];
+}
+
 /** Where a shard can come from: a survivor, or the bucket. */
 export interface ShardSource {
   /** From the key `begin` on; none at the end. */
   records(request: { readonly shard: number; readonly begin: string }): Promise<Records>;
+  /** The same, after `records` has met damage. A survivor of release 0.4.0 lacks this call. */
+  soundRecords(request: { readonly shard: number; readonly begin: string }): Promise<SoundRecords>;
   payload(request: LogPosition & { readonly shard: number }): Promise<string | null>;
 }
 
@@ -75,6 +84,7 @@ export const survivorService: {
 } = {
   greet: method("Greet"),
   records: method("Records"),
+  soundRecords: method("SoundRecords"),
   payload: method("Payload"),
   obey: method("Obey"),
 };

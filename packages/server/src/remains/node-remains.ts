@@ -1,11 +1,14 @@
 /** The replicas that the drives of one node still have, with their journal applied in memory. */
 import { CfsError, silentLogger, systemClock } from "@cfs/core";
-import { OverlayKv, payloadKey, shardCountMax } from "@cfs/namespace";
-import { decodeHead, GroupRemains, NamespaceMachine } from "@cfs/replication";
+import { KeySpace, OverlayKv, payloadKey, shardCountMax } from "@cfs/namespace";
+import type { KvReader } from "@cfs/namespace";
+import { decodeHead, GroupRemains, NamespaceMachine, readStateHead, statePrefix } from "@cfs/replication";
 import type { LogPosition } from "@cfs/replication";
 import { JournalRemains, StateRemains } from "@cfs/storage/remains";
 import type { DriveRemains } from "@cfs/storage/remains";
 import { smallCaches } from "@cfs/tier/recovery";
+import { pastDamagedKeys, unlessDamaged } from "./past-damage.ts";
+import type { KeyGap } from "./past-damage.ts";
 
 /** The position is that of the last entry in its state. */
 export interface ReplicaFacts extends LogPosition {
@@ -27,6 +30,11 @@ export function newestFirst({ facts: one }: { readonly facts: LogPosition }, { f
   return (one.term > 0 && other.term > 0 ? other.term - one.term : 0) || other.index - one.index;
 }
 
+/** The superblock and the heads and settings of all features have keys of these forms. */
+const headKeys = Array.from({ length: 58 }, (_, at) => String.fromCharCode(65 + at)).flatMap((letter) =>
+  ["", "\0", "\x01", "\x02", "\x03", "\x04", "c", "s"].map((rest) => letter + rest),
+);
+
 export class NodeRemains {
   /** Both by shard. */
   readonly replicas: Map<number, RemainingReplica> = new Map();
@@ -35,10 +43,12 @@ export class NodeRemains {
   hasLoss = false;
   readonly #journal: JournalRemains;
   readonly #state: StateRemains;
+  readonly #kv: OverlayKv;
 
   private constructor(journal: JournalRemains, state: StateRemains) {
     this.#journal = journal;
     this.#state = state;
+    this.#kv = new OverlayKv(state);
   }
 
   static async open(drives: readonly DriveRemains[], scratch: string, onNote: (text: string) => void): Promise<NodeRemains> {
@@ -50,14 +60,15 @@ export class NodeRemains {
     if (node.#state.isEmpty) onNote(`there is no copy of the state on ${names}`);
     if (journal.isEmpty || journal.hasLoss) onNote(`the journal on ${names} is ${journal.isEmpty ? "missing" : "damaged"}`);
     node.hasLoss = journal.hasLoss || (journal.isEmpty && !node.#state.isEmpty);
-    const kv = new OverlayKv(node.#state);
     for (let shard = 0; shard < (node.shardCount || shardCountMax); shard++) {
-      await node.#replay(kv, shard).catch((reason: unknown) => {
-        const { code, text } = CfsError.from(reason);
-        if (code !== "CORRUPT") throw reason;
-        if (node.logs.has(shard)) onNote(`shard ${shard} on ${names} cannot be used: ${text}`);
-        node.hasLoss = true;
-      });
+      await node
+        .#replay(shard, (text) => onNote(`shard ${shard} on ${names} ${text}`))
+        .catch((reason: unknown) => {
+          const { code, text } = CfsError.from(reason);
+          if (code !== "CORRUPT") throw reason;
+          if (node.logs.has(shard)) onNote(`shard ${shard} on ${names} cannot be used: ${text}`);
+          node.hasLoss = true;
+        });
     }
     stack.move();
     return node;
@@ -69,15 +80,35 @@ export class NodeRemains {
     return log;
   }
 
-  async #replay(kv: OverlayKv, shard: number): Promise<void> {
+  async #replay(shard: number, onNote: (text: string) => void): Promise<void> {
     const log = this.logs.get(shard) ?? new GroupRemains();
-    const parts = { kv, clock: systemClock(), logger: silentLogger, caches: smallCaches, keepsFormerStates: true };
-    const machine = await NamespaceMachine.open(parts, shard + 1, log.snapshot?.index ?? -1);
-    const { index, term } = log.replay(machine);
+    const parts = { kv: this.#kv, clock: systemClock(), logger: silentLogger, caches: smallCaches, keepsFormerStates: true };
+    const open = (): Promise<NamespaceMachine> => NamespaceMachine.open(parts, shard + 1, log.snapshot?.index ?? -1);
+    let machine = await open();
+    let position = await unlessDamaged(() => log.replay(machine));
+    if (position === null) {
+      // The entry is half applied, and later ones may depend on it.
+      const { appliedIndex } = machine;
+      position = log.replay((machine = await open()), appliedIndex);
+      onNote(`lacks its last ${log.lastIndex - appliedIndex} entries, because the first of them needs a damaged record`);
+      this.hasLoss = true;
+    }
+    const { index, term } = position;
     this.hasLoss ||= index < (log.snapshot?.index ?? 0);
     if (machine.state.superblock() === null) return;
     const voters = [log.configuration?.voters ?? [], log.configuration?.votersOutgoing ?? []].filter(({ length }) => length > 0);
     this.replicas.set(shard, { machine, facts: { shard, index, term, termMax: Math.max(term, log.term), voters } });
+  }
+
+  /** The records of a replica, whose scans pass what is damaged in all copies. */
+  soundRecords(shard: number, onGap: (gap: KeyGap) => void): KvReader {
+    const prefix = statePrefix(shard + 1, readStateHead(this.#kv, shard + 1).generation);
+    const below = pastDamagedKeys(
+      this.#state,
+      headKeys.map((key) => prefix + key),
+      ({ begin, end }) => onGap({ begin: begin.slice(prefix.length), end: end.slice(prefix.length) }),
+    );
+    return new KeySpace(this.#kv.over(below), prefix);
   }
 
   /** 0 without any replica. */

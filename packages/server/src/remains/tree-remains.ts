@@ -19,7 +19,8 @@ import {
   regionKey,
   shardOf,
 } from "@cfs/namespace";
-import type { Inode, KvState, Piece } from "@cfs/namespace";
+import type { Inode, KvState, NamedDirent, Piece } from "@cfs/namespace";
+import { endOfDamage, soundPage, unlessDamaged } from "./past-damage.ts";
 
 export interface BrokenName {
   readonly parent: InodeNumber;
@@ -93,10 +94,12 @@ export class TreeRemains {
       const [page, at, bit] = this.#bitOf(ino);
       page[at] = (page[at] as number) | bit;
       if (inode.kind !== "directory") return;
-      for (let cookie = 0, isEnd = false; !isEnd;) {
-        const listed = await listDirectoryAt(this.stateOf(ino), this.cut, ino, cookie, pageSize);
-        for (const entry of listed.entries) await this.walk(visitor, entry.ino, `${path}/${entry.name}`, { ...entry, parent: ino });
-        [cookie, isEnd] = [listed.entries.at(-1)?.cookie ?? 0, listed.isEnd];
+      const list = async (cookie: number, limit: number): Promise<Listed<NamedDirent>> => {
+        const { entries, isEnd } = await listDirectoryAt(this.stateOf(ino), this.cut, ino, cookie, limit);
+        return { items: entries, next: isEnd ? null : (entries.at(-1)?.cookie ?? null) };
+      };
+      for await (const entries of soundPages(list, () => visitor.lost(path, "some of its names are damaged"))) {
+        for (const entry of entries) await this.walk(visitor, entry.ino, `${path}/${entry.name}`, { ...entry, parent: ino });
         await visitor.afterPage?.();
       }
       await visitor.leave?.(inode, path);
@@ -110,46 +113,87 @@ export class TreeRemains {
       const visit = async (ino: InodeNumber): Promise<void> => {
         const inode = this.inode(ino);
         if (inode === null || inode.nlink === 0 || (inode.kind === "directory") !== wantsDirectories) return;
-        for (const top of this.#unseenAbove(inode)) if (!this.#isSeen(top.ino)) await this.walk(visitor, top.ino, pathOf(top));
+        for (const top of await this.#unseenAbove(inode)) if (!this.#isSeen(top.ino)) await this.walk(visitor, top.ino, pathOf(top));
       };
       for (const [shard, state] of this.#states.entries()) {
         if (state === undefined) continue;
-        await pastDamage(visitor, `shard ${shard}`, async () => {
-          let page: InodeNumber[] = [];
-          do {
-            page = await listInodeNumbers(state, page.at(-1) ?? 0, pageSize);
-            for (const ino of page) if (!this.#isSeen(ino)) await visit(ino);
-            await visitor.afterPage?.();
-          } while (page.length === pageSize);
-        });
+        const list = async (after: number, limit: number): Promise<Listed<InodeNumber>> => {
+          const items = await listInodeNumbers(state, after as InodeNumber, limit);
+          return { items, next: items[limit - 1] ?? null };
+        };
+        // The second turn meets the same damage.
+        const reporter = { lost: (path: string, reason: string) => void (wantsDirectories && visitor.lost(path, reason)) };
+        for await (const page of soundPages(list, () => reporter.lost(`shard ${shard}`, "some of its inodes are damaged"))) {
+          for (const ino of page) if (!this.#isSeen(ino)) await pastDamage(reporter, `inode ${ino}`, () => visit(ino));
+          await visitor.afterPage?.();
+        }
       }
     }
   }
 
   /** From the highest directory down to the inode itself. */
-  #unseenAbove(inode: Inode): Inode[] {
+  async #unseenAbove(inode: Inode): Promise<Inode[]> {
     const chain = new Map<InodeNumber, Inode>();
     for (let at: Inode | null = inode; at !== null && at.nlink > 0 && !chain.has(at.ino) && !this.#isSeen(at.ino);) {
       chain.set(at.ino, at);
-      at = at.parent === 0 ? null : this.inode(at.parent);
+      const { parent }: Inode = at;
+      at = parent === 0 ? null : await unlessDamaged(() => this.inode(parent));
     }
     return [...chain.values()].reverse();
   }
 
-  /** The stored pieces of a file, region by region. A hole of any size costs one step. */
-  async *regionsOf(inode: Inode): AsyncGenerator<Piece[]> {
+  /**
+   * The stored pieces of a file, region by region. A hole of any size costs one step. With
+   * `onDamaged` it goes on behind a region that cannot be read.
+   */
+  async *regionsOf(inode: Inode, onDamaged?: (beginBytes: number, endBytes: number) => void): AsyncGenerator<Piece[]> {
     const { ino, sizeBytes } = inode;
     const state = this.stateOf(ino);
+    const attempt = async <Value>(read: () => Value | Promise<Value>): Promise<Value | null> => (onDamaged ? unlessDamaged(read) : read());
     for (let index = 0; inode.hasExtents && index * regionBytes < sizeBytes;) {
-      const pieces = locate(state.at(this.cut), inode, index++ * regionBytes, regionBytes).filter(
-        ({ source }) => source.kind === "log" || source.kind === "chunk",
-      );
+      const beginBytes = index++ * regionBytes;
+      const all = await attempt(() => locate(state.at(this.cut), inode, beginBytes, regionBytes));
+      if (all === null) onDamaged?.(beginBytes, Math.min(sizeBytes, index * regionBytes));
+      const pieces = all?.filter(({ source }) => source.kind === "log" || source.kind === "chunk") ?? [];
       if (pieces.length > 0) yield pieces;
       if (pieces.length > 0 || index * regionBytes >= sizeBytes) continue;
-      const [next = Infinity] = state.findRegions(ino, { begin: index, end: Infinity, countMax: 1, isBackward: false });
-      const [old] =
-        this.cut === live ? [] : await listVersionedKeys(state, regionKey(ino, index), regionKey((ino + 1) as InodeNumber, 0), 1);
-      index = Math.min(next, old === undefined ? Infinity : parseRegionKey(old).index);
+      const begin = index;
+      const next = await attempt(() => this.#nextRegion(ino, begin));
+      if (next === null) onDamaged?.(begin * regionBytes, sizeBytes);
+      index = next ?? Infinity;
+    }
+  }
+
+  async #nextRegion(ino: InodeNumber, begin: number): Promise<number> {
+    const state = this.stateOf(ino);
+    const [next = Infinity] = state.findRegions(ino, { begin, end: Infinity, countMax: 1, isBackward: false });
+    const [old] = this.cut === live ? [] : await listVersionedKeys(state, regionKey(ino, begin), regionKey((ino + 1) as InodeNumber, 0), 1);
+    return Math.min(next, old === undefined ? Infinity : parseRegionKey(old).index);
+  }
+}
+
+interface Listed<Item> {
+  readonly items: readonly Item[];
+  /** The cursor for the next page; null at the end. */
+  readonly next: number | null;
+}
+
+/** Calls `onDamaged` once, if it has left something out. */
+async function* soundPages<Item>(
+  list: (cursor: number, limit: number) => Promise<Listed<Item>>,
+  onDamaged: () => void,
+): AsyncGenerator<readonly Item[]> {
+  const end = BigInt(Number.MAX_SAFE_INTEGER);
+  for (let [next, isWhole]: [number | null, boolean] = [0, true]; next !== null;) {
+    const cursor: number = next;
+    const sound = await soundPage(pageSize, (limit) => list(cursor, limit));
+    if (sound === null) {
+      if (isWhole) onDamaged();
+      const behind = await endOfDamage(BigInt(cursor), end, (at) => list(Number(at), 1));
+      [next, isWhole] = [behind === end ? null : Number(behind), false];
+    } else {
+      yield sound.page.items;
+      next = sound.page.next;
     }
   }
 }

@@ -3,7 +3,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { CfsError, mustBeOutsideCfs, systemClock, systemRandom } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { directoryError } from "@cfs/drives";
-import { shardOf } from "@cfs/namespace";
+import { shardOf, soundSegment } from "@cfs/namespace";
 import type { Command, KvState, Piece } from "@cfs/namespace";
 import type { LogPosition } from "@cfs/replication";
 import { DriveKeys, readIdentity, RingIo } from "@cfs/storage";
@@ -13,6 +13,7 @@ import type { FoundBytes } from "@cfs/storage/remains";
 import { newestFirst } from "../remains/node-remains.ts";
 import type { NodeRemains, RemainingReplica } from "../remains/node-remains.ts";
 import { endTransactions } from "../remains/open-transactions.ts";
+import { unlessDamaged } from "../remains/past-damage.ts";
 import { markName, replacedName } from "../repair-mark.ts";
 
 /** To take the lock would need a drive that can be written. Source: proc_locks(5), makedev(3). */
@@ -116,7 +117,7 @@ export class Source {
 
   async readPayload(shard: number, position: LogPosition): Promise<Uint8Array | null> {
     for (const node of this.nodes) {
-      const bytes = await node.readPayload(shard, position);
+      const bytes = await unlessDamaged(() => node.readPayload(shard, position));
       if (bytes !== null) return bytes;
     }
     return null;
@@ -134,7 +135,7 @@ export class Source {
         reason: "no journal here has these writes",
       };
     }
-    const segment = source.kind === "chunk" ? machine.state.segment(source.segment) : null;
+    const segment = source.kind === "chunk" ? soundSegment(machine.state, source.segment) : null;
     const chunk = source.kind === "chunk" ? segment?.chunks[source.chunkIndex] : undefined;
     if (source.kind !== "chunk" || segment === null || chunk === undefined) return { found: [], reason: "the state lacks its segment" };
     const reason = segment.copy === undefined ? "too few fragments are left" : "the bucket has the rest; see: cfs repair --help";

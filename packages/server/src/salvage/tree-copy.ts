@@ -13,6 +13,7 @@ import type { FileKind, Inode } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Job } from "@cfs/tier/recovery";
 import { Gaps } from "../remains/finding.ts";
+import { unlessDamaged } from "../remains/past-damage.ts";
 import { shownPath } from "../remains/tree-remains.ts";
 import type { TreeRemains, TreeVisitor } from "../remains/tree-remains.ts";
 import type { Source } from "./source.ts";
@@ -146,7 +147,11 @@ export class TreeCopy implements TreeVisitor {
     await write((batch) => [batch.resize(file, sizeBytes), inline && batch.write(file, 0, inline)]);
     foundBytes += inode.inlineBytes;
     job.progress.doneBytes += inode.inlineBytes;
-    for await (const region of this.#tree.regionsOf(inode)) {
+    const onDamaged = (beginBytes: number, endBytes: number): void => {
+      gaps.add(beginBytes, endBytes);
+      reasons.add("a part of its records is damaged");
+    };
+    for await (const region of this.#tree.regionsOf(inode, onDamaged)) {
       for (const pieces of slicesOf(region, readsAtOnce)) {
         job.signal.throwIfAborted();
         const results = await Promise.all(pieces.map(async (piece) => ({ ...piece, ...(await source.read(ino, piece)) })));
@@ -201,10 +206,15 @@ export class TreeCopy implements TreeVisitor {
     const [owned, mode] = uid === 0 ? [inode, inode.mode] : [{ ...inode, uid, gid }, inode.mode & 0o1777];
     // A new owner clears capabilities, and the final mode may forbid attributes.
     batch.setAttributes(target.root, place, 0o700, owned);
-    for (const name of inode.xattrNames)
-      batch.setXattr(target.root, place, Buffer.from(name).toString("latin1"), view.xattr(inode.ino, name));
+    const names: string[] = [];
+    for (const name of inode.xattrNames) {
+      const found = await unlessDamaged(() => ({ value: view.xattr(inode.ino, name) }));
+      if (found === null) target.report({ kind: "attributes", path: shownPath(path), reason: `the record of ${name} is damaged` });
+      else batch.setXattr(target.root, place, Buffer.from(name).toString("latin1"), found.value);
+      if (found !== null) names.push(name);
+    }
     batch.setAttributes(target.root, place, mode, owned);
-    const names = [...inode.xattrNames, "owner, mode or times"];
+    names.push("owner, mode or times");
     const refused = [...(await batch.run())].slice(1).flatMap((result, at) => (result < 0 ? `${names[at]} (${errnoName(-result)})` : []));
     if (refused.length > 0)
       target.report({ kind: "attributes", path: shownPath(path), reason: `the target refuses ${refused.join(", ")}` });

@@ -1,7 +1,7 @@
 /** Finds the segments of a loaded set that the bucket does not have, in bounded memory. */
 import { ByteReader, ByteWriter, CfsError, inParallel } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { decodeSegment, isCacheOnly, KeySpace, KvState, shardOfSegment } from "@cfs/namespace";
+import { isCacheOnly, KeySpace, KvState, listSegments, shardOfSegment, skipDamaged } from "@cfs/namespace";
 import type { KvWrite, Segment } from "@cfs/namespace";
 import { blobKey } from "../bucket/blob.ts";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -13,6 +13,7 @@ import { recordPages } from "./record-pages.ts";
 
 export const notUploaded = "it had not been uploaded";
 
+const segmentsPerPage = 1_000;
 const idsPerBitmap = 4_096;
 /** Further damage is reported without its cause. */
 const reasonsMax = 16_384;
@@ -74,8 +75,10 @@ export async function findGaps(bucket: Bucket, shards: readonly KeySpace[], isTh
       gaps.add(segment, text);
     });
   };
-  for (const kv of shards)
-    for await (const page of recordPages(kv, "S")) await inParallel(page, 16, ({ value }) => check(decodeSegment(value)));
+  // Only a forced repair meets damaged records, and it names their files by itself.
+  for (const state of shards.map((kv) => new KvState(kv)))
+    for (let page: Segment[] = []; (page = await listSegments(state, page.at(-1)?.id ?? 0, segmentsPerPage, skipDamaged)).length > 0;)
+      await inParallel(page, 16, check);
   await clear(sizes);
   return gaps;
 }

@@ -44,9 +44,10 @@ async function narrowFiles(bed: EngineBed) {
 
 test("the others are re-encoded beside a damaged record", async () => {
   await using bed = await EngineBed.start();
-  const { first, widen } = await narrowFiles(bed);
+  const { first, widen, state } = await narrowFiles(bed);
   bed.damageRecord(first.id);
   await widen();
+  expect([...state.damage].join()).toContain(`segment ${first.id} is damaged`);
 });
 
 test("the others are re-encoded beside a damaged region, and their files are found", async () => {
