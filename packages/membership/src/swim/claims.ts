@@ -58,11 +58,11 @@ export class Claims {
 
   /** `isNews`: whether others may not know it either. */
   alive(record: MemberRecord, nowMs: number, isNews: boolean): void {
-    const { table, rules, counters, emit } = this.#parts;
+    const { table, rules, emit } = this.#parts;
     const row = table.row(record.name);
     const claim = { incarnation: record.incarnation, state: "alive" } as const;
     if (row === null) {
-      if (table.isFull) return void counters.refusedFull++;
+      if (!this.#makeRoom({ name: record.name, state: "alive" }, nowMs, nowMs)) return;
       emit({ type: "joined", member: this.#enliven(record, nowMs, isNews) });
       return this.#parts.onActive(record.name);
     }
@@ -75,6 +75,21 @@ export class Claims {
     }
     if (before.state === "suspect") emit({ type: "refuted", member });
     if (before.address !== member.address || !sameMetadata(before.metadata, member.metadata)) emit({ type: "updated", member, before });
+  }
+
+  /** For a new row. False if the table is full of rows that matter more. */
+  #makeRoom(member: Pick<Member, "name" | "state">, goneMs: number, nowMs: number): boolean {
+    const { table, counters } = this.#parts;
+    if (!table.isFull) return true;
+    counters.refusedFull++;
+    const displaced = table.displacedBy(member, goneMs, nowMs);
+    if (displaced !== null) this.#forget(displaced);
+    return displaced !== null;
+  }
+
+  #forget(member: Member): void {
+    this.#parts.table.delete(member.name);
+    this.#parts.emit({ type: "reaped", member });
   }
 
   #enliven(record: MemberRecord, nowMs: number, isNews: boolean): Member {
@@ -135,7 +150,7 @@ export class Claims {
 
   /** The state before, or null when the claim changed nothing that others should hear. */
   #bury(name: string, state: "dead" | "left", incarnation: number, ageMs: number, nowMs: number): MemberState | null {
-    const { table, rules, counters } = this.#parts;
+    const { table, rules } = this.#parts;
     const row = table.row(name);
     if (row !== null) {
       const { member } = row;
@@ -145,8 +160,8 @@ export class Claims {
     }
     // The tombstone of somebody who was never met: it keeps an older claim that comes later from
     // bringing the name back.
-    if (table.isFull) counters.refusedFull++;
-    else table.set({ name, state, incarnation, session: "", address: "", metadata: noMetadata }, null, nowMs - ageMs);
+    if (this.#makeRoom({ name, state }, nowMs - ageMs, nowMs))
+      table.set({ name, state, incarnation, session: "", address: "", metadata: noMetadata }, null, nowMs - ageMs);
     return null;
   }
 
@@ -178,10 +193,7 @@ export class Claims {
     const { table } = this.#parts;
     for (const { member, suspicion } of [...table.suspects])
       if (suspicion !== null && suspicion.isOver(nowMs, stretch)) this.dead(member.name, suspicion.incarnation, this.#self, 0, nowMs);
-    for (const member of table.expired(nowMs)) {
-      table.delete(member.name);
-      this.#parts.emit({ type: "reaped", member });
-    }
+    for (const member of table.expired(nowMs)) this.#forget(member);
   }
 
   /** After a stall every suspect gets its whole time again. */

@@ -22,7 +22,7 @@ export type SwimEvent =
   | { readonly type: "failed"; readonly member: Member; readonly from: string }
   /** It said goodbye. Never preceded by `failed` when the goodbye arrived first. */
   | { readonly type: "left"; readonly member: Member }
-  /** Its tombstone ran out: the name is forgotten. */
+  /** Its tombstone ran out, or a full table has displaced it: the name is forgotten. */
   | { readonly type: "reaped"; readonly member: Member }
   /**
    * A named value replaces what this node had: by a higher version, or by the greater hash among
@@ -70,7 +70,7 @@ export interface SwimCounters {
   probesFailed: number;
   /** Answers that came after their probe was over. */
   acksLate: number;
-  /** Claims that were dropped because a table was full. */
+  /** Claims, rows and values that were dropped because a table was full. */
   refusedFull: number;
   /** Values that were pulled whole and did not have the hash that was announced: dropped. */
   valuesDamaged: number;

@@ -252,7 +252,7 @@ describe("large values", () => {
   it("count as a name only once they are whole, and find no room when the last one was taken meanwhile", () => {
     const swim = swimOf();
     const stranger = new Stranger(swim);
-    for (let count = 1; count < limits.itemsMax; count++) swim.broadcast(`v${count}`, 1, new Uint8Array(1));
+    for (let count = 1; count < limits.itemsMax; count++) swim.broadcast(`a${count}`, 1, new Uint8Array(1));
     const value = { name: "list", version: 1, hash: nodeHash(large), lengthBytes: large.length } as const;
     stranger.say([{ type: "announce", ...value }]);
     expect(swim.broadcast("last", 1, new Uint8Array(1))).toBe(true);

@@ -7,6 +7,9 @@
  * incarnation and whether the member is active, dead or gone. Alive and suspect count as the same,
  * because suspicion passes by itself. Old tombstones do not count and are not told on: otherwise
  * two nodes would keep each other's tombstones for ever.
+ *
+ * A full table prefers living members to tombstones, and among these the names that sort first.
+ * That does not depend on the order of arrival, so full tables agree too.
  */
 import type { Random } from "@cfs/core";
 import { isActive, type Member, stateRanks } from "./member.ts";
@@ -44,6 +47,16 @@ export function bucketOf(name: string): number {
   return hashOf(name, 0, 0) % bucketCount;
 }
 
+interface Known {
+  readonly member: Pick<Member, "name" | "state">;
+  readonly goneMs: number;
+}
+
+/** What decides who stays in a full table. The greater one goes. */
+type Rank = readonly [group: number, name: string];
+
+const isBehind = (one: Rank, other: Rank): boolean => (one[0] === other[0] ? one[1] > other[1] : one[0] > other[0]);
+
 export class MemberTable {
   readonly #self: string;
   readonly #rows = new Map<string, Row>();
@@ -51,6 +64,8 @@ export class MemberTable {
   readonly #suspects = new Map<string, Row>();
   readonly #gone = new Map<string, Row>();
   readonly #tombstoneMs: number;
+  /** The row that goes first. Null after a change, and after each tick. */
+  #last: { readonly row: Row; readonly rank: Rank } | null = null;
 
   constructor(self: string, tombstoneMs: number) {
     this.#self = self;
@@ -89,6 +104,7 @@ export class MemberTable {
   /** Puts a member in its new state; `goneMs` matters for dead and left ones. */
   set(member: Member, suspicion: Suspicion | null, goneMs: number): void {
     let row = this.#rows.get(member.name);
+    this.#last = null;
     const kind = isActive(member.state) ? 0 : stateRanks[member.state];
     const hash = hashOf(member.name, member.incarnation, kind);
     if (row === undefined) {
@@ -101,10 +117,26 @@ export class MemberTable {
   delete(name: string): void {
     const row = this.#rows.get(name);
     if (row === undefined) return;
+    this.#last = null;
     this.#rows.delete(name);
     this.#suspects.delete(name);
     this.#gone.delete(name);
     this.#deactivate(row);
+  }
+
+  /** Who has to leave a full table for this new member. Null if that is the new one itself. */
+  displacedBy(member: Pick<Member, "name" | "state">, goneMs: number, nowMs: number): Member | null {
+    if (this.#last === null) {
+      for (const row of this.#rows.values()) {
+        const rank = this.#rankOf(row, nowMs);
+        if (row.member.name !== this.#self && (this.#last === null || isBehind(rank, this.#last.rank))) this.#last = { row, rank };
+      }
+    }
+    return this.#last !== null && isBehind(this.#last.rank, this.#rankOf({ member, goneMs }, nowMs)) ? this.#last.row.member : null;
+  }
+
+  #rankOf(row: Known, nowMs: number): Rank {
+    return [isActive(row.member.state) ? 0 : this.#isTold(row, nowMs) ? 1 : 2, row.member.name];
   }
 
   #index(row: Row): void {
@@ -153,7 +185,7 @@ export class MemberTable {
     return picked;
   }
 
-  #isTold(row: Row, nowMs: number): boolean {
+  #isTold(row: Known, nowMs: number): boolean {
     return isActive(row.member.state) || nowMs - row.goneMs < this.#tombstoneMs / 2;
   }
 
@@ -170,6 +202,7 @@ export class MemberTable {
   /** Tombstones that have run out. */
   expired(nowMs: number): Member[] {
     const found: Member[] = [];
+    this.#last = null;
     for (const row of this.#gone.values())
       if (row.member.name !== this.#self && nowMs - row.goneMs >= this.#tombstoneMs) found.push(row.member);
     return found;

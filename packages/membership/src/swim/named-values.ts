@@ -11,8 +11,8 @@
  * does; whoever lacks it pulls its parts of 1,024 bytes, eight at a time, from the node that told
  * it, or from any other when that one is silent, and announces it in turn once it is whole. The
  * bytes are not looked at: a host that must not trust every holder of the gossip key signs them.
- * Invariant: at most 16 names with at most 64 KiB each are held, and one more of each while it is
- * pulled.
+ * Invariant: at most 256 names with at most 64 KiB each are held, and one more of each while it is
+ * pulled. Of more names, every node keeps those that sort first.
  */
 import type { Random } from "@cfs/core";
 import type { SwimCounters, SwimEvent } from "./events.ts";
@@ -80,21 +80,33 @@ export class NamedValues {
   /** The host's own new value; false when this version or a newer one is known. */
   publish(name: string, version: number, bytes: Uint8Array): boolean {
     if (version <= (this.#values.get(name)?.version ?? 0)) return false;
-    const value = { version, bytes: Uint8Array.from(bytes), hash: this.#parts.hash(bytes) };
-    if (!this.#isNews(name, value)) return false;
-    this.#accept(name, value);
-    return true;
+    // The host can hear of its refusal, and the writer of a displaced value cannot.
+    if (this.#isFullFor(name)) this.#parts.counters.refusedFull++;
+    else this.#accept(name, { version, bytes: Uint8Array.from(bytes), hash: this.#parts.hash(bytes) });
+    return this.#values.has(name);
+  }
+
+  #isFullFor(name: string): boolean {
+    return this.#values.size >= limits.itemsMax && !this.#values.has(name);
+  }
+
+  get #lastName(): string {
+    return this.#values.keys().reduce((last, name) => (name > last ? name : last), "");
   }
 
   #isNews(name: string, id: ValueId): boolean {
     const held = this.#values.get(name);
     if (held !== undefined) return this.#parts.rules.isNewerValue(id, held);
-    if (this.#values.size < limits.itemsMax) return true;
+    if (!this.#isFullFor(name) || name < this.#lastName) return true;
     this.#parts.counters.refusedFull++;
     return false;
   }
 
   #accept(name: string, held: Held): void {
+    if (this.#isFullFor(name)) {
+      this.#parts.counters.refusedFull++;
+      this.#values.delete(this.#lastName);
+    }
     this.#values.set(name, held);
     const pull = this.#pulls.get(name);
     if (pull !== undefined && !this.#parts.rules.isNewerValue(pull, held)) this.#pulls.delete(name);

@@ -107,8 +107,8 @@ export function checkedOptions(options: SwimOptions): SwimOptions {
 
 /** What stays bounded, whatever the others send. */
 export const limits = {
-  /** Members and tombstones: four times the largest cluster that was simulated. */
-  membersMax: 4_096,
+  /** Members and tombstones. A full table keeps the same ones on all nodes (member-table.ts). */
+  membersMax: 16_384,
   nameBytesMax: 64,
   addressBytesMax: 128,
   /** So that a record with it, the head of an answer and the envelope fit the smallest packet. */
@@ -120,10 +120,10 @@ export const limits = {
   incarnationMax: 0x1_0000_0000_0000,
   /** 2^47: claims from here on are not answered, so that nobody can take away the incarnations that a member needs for its own words. */
   incarnationAnsweredMax: 0x8000_0000_0000,
-  /** Named values: the revocation list and a few more. */
-  itemsMax: 16,
+  /** Named values. Of more, all nodes keep those whose names sort first. */
+  itemsMax: 256,
   itemNameBytesMax: 64,
-  /** 64 KiB: a thousand revoked certificates of 32 bytes twice over. 16 of them are 1 MiB. */
+  /** 64 KiB: a thousand revoked certificates of 32 bytes twice over. 256 of them are 16 MiB. */
   itemBytesMax: 65_536,
   /** Up to this an item travels inside the gossip; above, only its name does, and it is pulled. */
   itemInlineBytesMax: 400,

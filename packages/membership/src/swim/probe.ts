@@ -64,6 +64,8 @@ export class Prober {
   readonly #options: SwimOptions;
   readonly #relays = new Map<number, Relay>();
   #order: string[] = [];
+  /** The same names. A search of the list for each join would be slow in a large cluster. */
+  #inOrder = new Set<string>();
   #probe: Probe | null = null;
   #seq: number;
 
@@ -119,9 +121,12 @@ export class Prober {
     for (;;) {
       if (this.#order.length === 0) {
         this.#order = table.active.map(({ member }) => member.name);
+        this.#inOrder = new Set(this.#order);
         shuffle(this.#order, random);
       }
-      const row = table.row(this.#order.pop() as string);
+      const name = this.#order.pop() as string;
+      this.#inOrder.delete(name);
+      const row = table.row(name);
       if (row !== null && row.activeIndex >= 0) return row;
     }
   }
@@ -131,7 +136,8 @@ export class Prober {
    * its turn before it keeps that.
    */
   include(name: string): void {
-    if (this.#order.includes(name)) return;
+    if (this.#inOrder.has(name)) return;
+    this.#inOrder.add(name);
     const at = Math.floor(this.#parts.random.next() * (this.#order.length + 1));
     const displaced = this.#order[at];
     this.#order[at] = name;
@@ -143,6 +149,7 @@ export class Prober {
     if (this.#probe?.name === name) return;
     this.#order = this.#order.filter((other) => other !== name);
     this.#order.push(name);
+    this.#inOrder.add(name);
   }
 
   /**

@@ -165,10 +165,13 @@ export class PushPull {
   #tell(address: string, buckets: ReadonlySet<number>, { asker, ask }: Answer, nowMs: number): void {
     const { table, values, encode, send, random, roomBytes } = this.#parts;
     const records = table.recordsOf(buckets, nowMs).filter(({ name }) => name !== asker);
-    const frames = [...values.framesOf(buckets), ...records.map((record) => encode({ type: "record", record }))];
+    const frames = [...values.framesOf(buckets), ...records];
     // From a random place on, so that a partial answer is another part each time.
     const start = Math.floor(random.next() * frames.length);
-    const ordered = [...frames.slice(start), ...frames.slice(0, start)];
+    // Of a large table, only the part that fits is encoded.
+    const ordered = [...frames.slice(start), ...frames.slice(0, start)]
+      .values()
+      .map((one) => (one instanceof Uint8Array ? one : encode({ type: "record", record: one })));
     // What is remembered of the asker goes first: a node that comes back must know it before it
     // speaks.
     const row = asker === null ? null : table.row(asker);
@@ -181,8 +184,8 @@ export class PushPull {
   }
 }
 
-/** Frames in packets, in their order; the first packet begins with `head`. */
-function packed(frames: readonly Uint8Array[], head: readonly Uint8Array[], roomBytes: number): Uint8Array[][] {
+/** Frames in packets, after `head`. A packet beyond the limit stays empty, and ends the list. */
+function packed(frames: Iterable<Uint8Array>, head: readonly Uint8Array[], roomBytes: number): Uint8Array[][] {
   let packet = [...head];
   let leftBytes = roomBytes;
   for (const frame of head) leftBytes -= frame.length;
@@ -190,7 +193,7 @@ function packed(frames: readonly Uint8Array[], head: readonly Uint8Array[], room
   for (const frame of frames) {
     if (frame.length > leftBytes) {
       packet = [];
-      packets.push(packet);
+      if (packets.push(packet) > answerPacketsMax) break;
       leftBytes = roomBytes;
     }
     packet.push(frame);
