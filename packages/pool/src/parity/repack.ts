@@ -8,7 +8,7 @@
  */
 import { inParallel } from "@cfs/core";
 import { unitsPerBlock } from "../catalog/column-space.ts";
-import type { Piece } from "../catalog/stripe-format.ts";
+import type { Piece, Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import type { Store } from "../store.ts";
 
@@ -36,17 +36,37 @@ export async function readRepack(store: Store, drive: Drive): Promise<Move[]> {
   const { loose } = catalog.stripes.column(column);
   const indexes = loose.values().take(space.commitBlocks).toArray();
   for (const index of indexes) loose.delete(index);
-  const pieces = indexes.flatMap((index) => catalog.stripes.get(index)?.pieces.filter((piece) => piece.column === column) ?? []);
-  const groups = pack(pieces, store.config.blockBytes / unitsPerBlock);
+  const planned = plan(store, column, indexes);
+  const [read, lost] = [new Map<Piece, Uint8Array>(), new Set<number>()];
+  await inParallel(planned, 8, async ({ piece, from }) => {
+    const bytes = buffers.take(piece.lengthBytes);
+    read.set(piece, bytes);
+    if (!(await recovery.fetchAndReport(catalog.stripes.get(from) as Stripe, piece, bytes))) lost.add(from);
+  });
+  // The stripe of a lost piece stays as it is, because a missing drive may still bring it back.
+  const kept =
+    lost.size === 0
+      ? planned
+      : plan(
+          store,
+          column,
+          indexes.filter((index) => !lost.has(index)),
+        );
+  const moves = drive.isOnline ? kept.map(({ piece, index }) => ({ piece, index, bytes: read.get(piece) as Uint8Array })) : [];
+  for (const { piece } of moves) read.delete(piece);
+  for (const bytes of read.values()) buffers.give(bytes);
+  return moves;
+}
+
+/** The new stripe of each piece, and the one that it is `from`. */
+function plan({ catalog, config }: Store, column: number, indexes: readonly number[]): (Omit<Move, "bytes"> & { readonly from: number })[] {
+  const piecesOf = (index: number): Piece[] => catalog.stripes.get(index)?.pieces.filter((piece) => piece.column === column) ?? [];
+  const sources = new Map(indexes.flatMap((index) => piecesOf(index).map((piece) => [piece, index] as const)));
+  const groups = pack([...sources.keys()], config.blockBytes / unitsPerBlock);
   if ((indexes.length - groups.length) * wasteShare < indexes.length) return [];
   // All drives prefer the lowest stripes, so that the others become empty.
-  indexes.sort((one, other) => one - other);
-  const moves = groups.flatMap((group, at) =>
-    group.map((piece) => ({ piece, index: indexes[at] as number, bytes: buffers.take(piece.lengthBytes) })),
-  );
-  let isSound = true;
-  await inParallel(moves, 8, async ({ piece, bytes }) => void ((await recovery.read(piece, bytes)) || (isSound = false)));
-  return isSound ? moves : [];
+  const lowest = indexes.toSorted((one, other) => one - other);
+  return groups.flatMap((group, at) => group.map((piece) => ({ piece, index: lowest[at] as number, from: sources.get(piece) as number })));
 }
 
 /** Each group fits into one stripe. The longest piece goes into the first group with space. */
