@@ -151,7 +151,7 @@ test.each([
 });
 
 test("a file cannot grow past the limit of a drive, or move away from a reader with passthrough", async () => {
-  const bed = new PoolBed({ dataCount: 2, parityCount: 1, sizeMiB: 64, lines: ["placement lfs"] });
+  const bed = new PoolBed({ dataCount: 2, parityCount: 1, sizeMiB: 64, lines: ["placement lfs", "passthrough on"] });
   bed.shell("umount d2; truncate -s 32M images/d2; mkfs.ext3 -q -b 1024 images/d2; mount -o loop images/d2 d2");
   await bed.mount();
   bed.put("m/film", 8 << 20);

@@ -43,8 +43,17 @@ describe.skipIf(whySkipped("a pool") !== null)("a pool", { timeout: 600_000 }, (
     await expectWithout(bed, ["d1", "d3"], files);
   });
 
-  test("lets the kernel read large files, and still sees every write to them", async ({ skip }) => {
+  test("verifies the reads of large files by default", async () => {
     const bed = await PoolBed.mounted();
+    bed.shell("head -c 8M /dev/urandom > large; cp large m/; sync m");
+    // As a fault of the disk, this leaves the time of the file alone.
+    const file = `${bed.driveOf("large")}/large`;
+    bed.shell(`touch -r ${file} time; echo damage | dd of=${file} seek=5000 conv=notrunc status=none; touch -r time ${file}`);
+    expect(bed.shell("dd if=m/large iflag=direct bs=1M status=none | cmp - large && echo same")).toContain("same");
+  });
+
+  test("lets the kernel read large files, and still sees every write to them", async ({ skip }) => {
+    const bed = await PoolBed.mounted({ lines: ["passthrough on"] });
     // Passthrough came with Linux 6.9.
     if (!(await bed.status()).hasPassthrough) skip("this kernel has no FUSE passthrough");
     bed.put("m/large", 8 << 20);

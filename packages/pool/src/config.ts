@@ -145,7 +145,7 @@ export function checkApart(config: Config, mountpoint: string): void {
 }
 
 export function parseConfig(path: string, text: string): Config {
-  const defaults = { blockBytes: 256 << 10, placement: "mostfree", parityThreads: 4, retrySeconds: 300, hasPassthrough: true } as const;
+  const defaults = { blockBytes: 256 << 10, placement: "mostfree", parityThreads: 4, retrySeconds: 300, hasPassthrough: false } as const;
   const config: Config = {
     path,
     data: new Map(),
