@@ -14,14 +14,14 @@ import type { Item } from "./tree.ts";
 const caller = { uid: 0, gid: 0, pid: 1, groups: null };
 const node = { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
 
-async function smallPool(): Promise<Pool> {
+async function smallPool(config = "data d d\nparity p/parity\ncontent d/content"): Promise<Pool> {
   const base = mkdtempSync(`${tmpdir()}/cfs-content-`);
-  execSync("for name in d p; do mkdir $name; mount -t tmpfs -o size=40M tmpfs $name; done", { cwd: base });
+  execSync("for name in d e p; do mkdir $name; mount -t tmpfs -o size=40M tmpfs $name; done", { cwd: base });
   onTestFinished(() => {
-    execSync("umount -l d p", { cwd: base });
+    execSync("umount -l d e p", { cwd: base });
     rmSync(base, { recursive: true });
   });
-  writeFileSync(`${base}/conf`, "data d d\nparity p/parity\ncontent d/content");
+  writeFileSync(`${base}/conf`, config);
   const pool = await openPool(readConfig(`${base}/conf`), new ManualClock(), silentLogger, false);
   onTestFinished(() => closePool(pool).catch(() => undefined));
   return pool;
@@ -96,4 +96,26 @@ test.skipIf(process.geteuid?.() !== 0)("a pool that attributes have filled gets 
     calls.forget(ino, 1);
   }
   await make("again");
+});
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("metadata gets ENOSPC if only the drives of the content files are full", async () => {
+  const pool = await smallPool("data d d\ndata e e\nparity p/parity\ncontent d/content");
+  const calls = new TreeCalls(pool);
+  const { ino } = (await calls.makeNode(rootInode, "file" as Name, node, caller)).attributes;
+  const [first, , parity] = [...pool.drives.data, ...pool.drives.parity];
+  // The parity file has grown for files that are deleted now.
+  execSync(`fallocate -l 36M ${parity.path} && fallocate -l 36M ${first.path}/other`);
+  await pool.space.measure();
+  const setMany = async (): Promise<void> => {
+    for (let count = 0; ; count++) {
+      await calls.setXattr(ino, `user.${count}`, new Uint8Array(1 << 16), 0, false, caller);
+      await pool.commits.commit();
+    }
+  };
+  await expect(setMany()).rejects.toThrow("NO_SPACE");
+  await expect(async () => calls.makeNode(rootInode, "more" as Name, node, caller)).rejects.toThrow("NO_SPACE");
+  await calls.unlink(rootInode, "file" as Name, caller);
+  await pool.commits.commit();
+  expect(pool.content.files.map(({ problem }) => problem)).toEqual([null, null]);
 });

@@ -1,7 +1,8 @@
 /**
  * How much a drive can take, and which drive gets a new file.
  *
- * Invariant: the pool accepts data only if the data drive and all parity drives have space for it.
+ * Invariant: the pool accepts data only if the data drive and all parity drives have space for it,
+ * and a content file has space for its metadata.
  * The intent logs and some spare slots are allocated ahead, so a full pool can still delete.
  */
 import { FileBatch } from "@cfs/native/files";
@@ -9,7 +10,7 @@ import type { FileSystemStatistics } from "@cfs/vfs";
 import { quickError } from "@cfs/vfs/rules";
 import { type Catalog, itemsMax } from "../catalog/catalog.ts";
 import type { Item } from "../catalog/tree.ts";
-import type { Config } from "../config.ts";
+import { type Config, contentPaths } from "../config.ts";
 import type { Drive } from "./drive.ts";
 import type { Drives } from "./drives.ts";
 import { labelBytes } from "./label.ts";
@@ -34,6 +35,7 @@ export class Space {
   readonly #config: Config;
   #turn = 0;
   #stripesMax = 0;
+  #hasSpaceForMetadata = true;
   /** How much one commit writes, give or take one request. */
   commitBytes: number = commitBytesMax;
   /** Of a file. It must fit on every drive, because it may have to move. */
@@ -55,6 +57,7 @@ export class Space {
     const smallest = Math.min(commitBytesMax, ...this.#drives.online.map(({ totalBytes }) => Math.floor(totalBytes / 128)));
     this.commitBytes = Math.max(smallest, 1 << 20, 2 * blockBytes);
     this.sizeBytesMax = Math.min(fileBytesMax, ...this.#drives.data.map(({ sizeBytesMax }) => sizeBytesMax ?? fileBytesMax));
+    this.#hasSpaceForMetadata = this.#findSpaceForMetadata();
     const sizes = this.#drives.parity.filter(({ isOnline }) => isOnline).map((drive) => drive.fileBytes + usableBytes(drive));
     this.#stripesMax = Math.floor(Math.min(...sizes) / blockBytes) - spareCommits * this.commitBlocks;
   }
@@ -86,7 +89,20 @@ export class Space {
   }
 
   availableOn(drive: Drive): number {
-    return drive.isOnline ? Math.max(0, Math.min(usableBytes(drive) - drive.pendingBytes, this.parityBytesFor(drive))) : 0;
+    return drive.isOnline && this.#hasSpaceForMetadata
+      ? Math.max(0, Math.min(usableBytes(drive) - drive.pendingBytes, this.parityBytesFor(drive)))
+      : 0;
+  }
+
+  /**
+   * Each new block, name and attribute makes the content files longer. One copy is enough for a
+   * commit, and the status names the others. Two commits can be on their way before the next look.
+   */
+  #findSpaceForMetadata(): boolean {
+    const holders = contentPaths(this.#config)
+      .flatMap((path) => this.#drives.holding(path) ?? [])
+      .filter(({ isOnline }) => isOnline);
+    return holders.length === 0 || holders.some(({ freeBytes, contentBytes }) => freeBytes > contentBytes + 2 * this.commitBytes);
   }
 
   /** Without a directory it is the drive with the most space, for a file that has to move. */

@@ -19,7 +19,7 @@ const inodeBytes = 4096;
 const bodyBytes = 3072;
 
 export function noSpace(): Error {
-  return quickError("NO_SPACE", "no data drive has enough free space, or a parity drive is full");
+  return quickError("NO_SPACE", "no data drive has enough free space, or the drives of the parity or of the content files are full");
 }
 
 export class Bodies {

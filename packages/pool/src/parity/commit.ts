@@ -88,7 +88,7 @@ export class Commit {
     await this.#save(catalog.seq + 1);
     const touched = await this.#updateDrives();
     if (plan.drafts.size > 0) await space.allocateSpareSlots();
-    await space.measure(touched);
+    await space.measure(drives.online.filter((drive) => drive.contentBytes > 0 || touched.includes(drive)));
     for (const [drive, bytes] of this.#pendingBytes) drive.pendingBytes -= bytes;
   }
 
