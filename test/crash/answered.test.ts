@@ -72,4 +72,14 @@ describe.skipIf(reason !== null)("what programs were answered", () => {
       await mount.umount();
     });
   });
+
+  test("is there after such a kill, although /dev/shm could not keep it", { timeout: 300_000 }, async () => {
+    await withCluster({ replay: replayCommand("test/crash/answered.test.ts") }, async (cluster) => {
+      const mount = await cluster.mount();
+      await forgetKept(cluster, mount);
+      write(mount.path);
+      await Promise.all([cluster.kill9Server(), mount.kill9()]);
+      expectWhole((await again(cluster, mount)).path);
+    });
+  });
 });

@@ -25,7 +25,7 @@ import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
 import { readAheadBytesMax } from "./direct/read-ahead.ts";
 import { ReadCache } from "./direct/read-cache.ts";
-import { keepChanges, replayLeft } from "./kept-files.ts";
+import { type Keeping, keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import type { OwnCertificateParts } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
@@ -89,6 +89,8 @@ export interface ConnectedVfs {
   readonly ids: IdRange | null;
   /** For how long the server has been away; 0 while it answers. */
   readonly waitingMs: () => number;
+  /** Null if no change outlives this process. */
+  readonly keeping: Keeping | null;
   /** The server is away, and the next client on this machine will send what it lacks. */
   readonly isLeftToNext: boolean;
   /** Waits until everything is durable, and ends the session. */
@@ -185,8 +187,9 @@ export async function connectVfs(
     mayBeRoot: certificate === null || certificate.ids === null,
     ids,
     waitingMs: () => (remote.state.kind === "connecting" ? clock.monotonicMs() - remote.state.sinceMs : 0),
+    keeping,
     get isLeftToNext() {
-      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || (keeping?.hasFile === true && keeping.kept.isComplete));
+      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.areKept() === true);
     },
     async close() {
       const [closed] = await Promise.allSettled([vfs.close(), cache?.close()]);

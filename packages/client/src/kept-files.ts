@@ -37,6 +37,7 @@ const suffix = ".kept";
 const firstSuffix = ".changes";
 const turnAttemptsMax = 200;
 const turnRetryMs = 10;
+const lookEveryMs = 1_000;
 const freeBytesMin = 4 << 20;
 
 /** Throws where files of this user would not be safe, or not in memory. */
@@ -54,8 +55,8 @@ function openDirectory(): string {
 
 export interface Keeping {
   readonly kept: KeptChanges;
-  /** The next mount finds them. */
-  readonly hasFile: boolean;
+  /** The next mount would find all changes so far. This notices a removed file within a second. */
+  areKept(): boolean;
   /** Everything is on the server. */
   end(): void;
 }
@@ -71,8 +72,8 @@ export function areChangesKept(): boolean {
 }
 
 /**
- * Null, with a word in the log, where this machine has no such memory: then a mount that is killed
- * loses what was on its way.
+ * Null, with a word in the log, where this machine has no such memory. A mount then answers a
+ * change only when the servers have it.
  */
 export function keepChanges(logger: Logger): Keeping | null {
   try {
@@ -119,6 +120,16 @@ export function openChangesFile(): ({ readonly path: string; readonly fd: number
   }
 }
 
+/** A look for each change would slow small ones down. */
+function watchFile(path: string | null): () => boolean {
+  let [exists, nextLookMs] = [false, 0];
+  return () => {
+    const nowMs = performance.now();
+    if (path !== null && nowMs >= nextLookMs) [exists, nextLookMs] = [existsSync(path), nowMs + lookEveryMs];
+    return exists;
+  };
+}
+
 /** Goes on with what the memory holds. `path`: of its file, if that has one. */
 export function keepChangesIn(shared: SharedMemory, path: string | null): Keeping {
   const end = (): void => (path === null ? undefined : rmSync(path, { force: true }));
@@ -126,7 +137,10 @@ export function keepChangesIn(shared: SharedMemory, path: string | null): Keepin
   const isNew = path !== null && existsSync(`${path}.new`);
   if (isNew) renameSync(`${path}.new`, path);
   const fresh = KeptChanges.over(shared);
-  if (fresh !== null) return { kept: KeptChanges.resume(shared) ?? fresh, hasFile: path !== null, end };
+  if (fresh !== null) {
+    const [kept, exists] = [KeptChanges.resume(shared) ?? fresh, watchFile(path)];
+    return { kept, areKept: () => kept.isComplete && exists(), end };
+  }
   if (isNew) end();
   throw new CfsError("NO_SPACE", "/dev/shm is full");
 }

@@ -11,8 +11,12 @@ import { begin, create, endAll, type Started, turn, writeBody } from "./testing/
 afterEach(endAll);
 
 /** A session whose changes become durable when `makeDurable` is called. */
-function beginSlowly(awaited: Awaited, isDying: () => boolean = () => false): Started & { readonly makeDurable: () => void } {
-  const bench = begin({ awaited, isDying });
+function beginSlowly(
+  awaited: Awaited,
+  isDying: () => boolean = () => false,
+  areChangesKept = () => true,
+): Started & { readonly makeDurable: () => void } {
+  const bench = begin({ awaited, isDying, areChangesKept });
   let waiting = Promise.withResolvers<void>();
   bench.vfs.whenDurable = () => waiting.promise;
   bench.vfs.sync = () => waiting.promise;
@@ -52,6 +56,23 @@ describe.each([
     expect(bench.kernel.reply(2).error).toBe(0);
     expect(isAnswered).toBe(!(expected as readonly string[]).includes(name));
   });
+});
+
+test.each([
+  ["mkdir", opcode.mkdir, body([4, 0o755], [4, 0], "dir")],
+  ["close", opcode.flush, body([8, 1], [4, 0], [4, 0], [8, 0])],
+])("a %s waits if it turns out that the changes would not outlive the process", async (_, code, bytes) => {
+  let areKept = true;
+  const bench = beginSlowly("none", undefined, () => areKept);
+  const [makeNode, overflow] = [bench.vfs.makeNode.bind(bench.vfs), async () => void (areKept = await Promise.resolve(false))];
+  bench.vfs.flush = overflow;
+  bench.vfs.makeNode = (...all) => ((areKept = false), makeNode(...all));
+  bench.kernel.send({ opcode: code, unique: 2, body: bytes });
+  await turn();
+  expect(bench.kernel.replies).toEqual([]);
+  bench.makeDurable();
+  await turn();
+  expect(bench.kernel.reply(2).error).toBe(0);
 });
 
 test("a caller that dies is answered at once, and the kernel learns what was made", async () => {

@@ -1,6 +1,6 @@
 /**
  * Changes that are answered only when they are durable: what mount(8) promises with dirsync and
- * sync, and open(2) with O_SYNC.
+ * sync, and open(2) with O_SYNC. So is any change that would not outlive this process.
  *
  * A caller that dies meanwhile is answered at once, and not with EINTR: the change is made, the
  * kernel has to know of it, and nobody hears the promise. A change of names that still waits for
@@ -40,6 +40,17 @@ const all: ReadonlySet<number> = new Set([
   opcode.copyFileRange64,
 ]);
 
+export interface AwaitRules {
+  readonly awaited: Awaited;
+  readonly areChangesKept: (() => boolean) | null;
+  readonly writebackCache: boolean;
+}
+
+/** A program learns at the close that its writes are lost. With that cache no FLUSH comes. */
+function mustBeKept(code: number, { areChangesKept, writebackCache }: AwaitRules): boolean {
+  return areChangesKept !== null && (all.has(code) || code === (writebackCache ? opcode.write : opcode.flush));
+}
+
 function isAwaited(code: number, awaited: Awaited): boolean {
   return awaited !== "none" && (awaited === "all" ? all : names).has(code);
 }
@@ -51,15 +62,18 @@ function isAwaited(code: number, awaited: Awaited): boolean {
 export function waitOfChange<T>(
   vfs: Vfs,
   request: { readonly opcode: number; readonly ino: InodeNumber },
-  awaited: Awaited,
+  rules: AwaitRules,
   call: Awaitable<unknown>,
   result: Awaitable<T>,
 ): AwaitedChange<T> | null {
-  const mustBeDurable = isAwaited(request.opcode, awaited);
+  const mustBeDurable = isAwaited(request.opcode, rules.awaited);
+  const isKept = mustBeKept(request.opcode, rules) ? rules.areChangesKept : null;
   const mayBeWithdrawn = call instanceof Promise && names.has(request.opcode);
-  if (!mustBeDurable && !mayBeWithdrawn) return null;
-  const ino = mustBeDurable ? request.ino : undefined;
-  const change = new AwaitedChange(result, () => (mustBeDurable ? vfs.whenDurable(ino) : undefined));
+  // Whether a change finds space shows only when it is made.
+  const mayBeLost = isKept !== null && (call instanceof Promise || !isKept());
+  if (!mustBeDurable && !mayBeWithdrawn && !mayBeLost) return null;
+  const ino = mustBeDurable || mayBeLost ? request.ino : undefined;
+  const change = new AwaitedChange(result, () => (mustBeDurable || isKept?.() === false ? vfs.whenDurable(ino) : undefined));
   if (mayBeWithdrawn) change.onInterrupt = () => vfs.withdraw(call);
   return change;
 }

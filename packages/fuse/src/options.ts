@@ -47,6 +47,8 @@ export interface SessionOptions {
   readonly readOnly?: boolean;
   /** Changes that are answered only when they are durable. Default "none". */
   readonly awaited?: Awaited;
+  /** While it says false, all changes and closes are answered so. Default null: it never does. */
+  readonly areChangesKept?: (() => boolean) | null;
   /** The mount has default_permissions, so that access(2) need not be asked. Default true. */
   readonly defaultPermissions?: boolean;
   /** Default null: owners as stored. */
@@ -120,6 +122,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     mayShutDown: options.mayShutDown ?? true,
     readOnly: options.readOnly ?? false,
     awaited: options.awaited ?? "none",
+    areChangesKept: options.areChangesKept ?? null,
     defaultPermissions: options.defaultPermissions ?? true,
     presented: options.presented ?? null,
     allowedIds: options.allowedIds ?? null,

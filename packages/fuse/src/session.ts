@@ -186,12 +186,12 @@ export class FuseSession {
       storedUid: (uid) => callers.storedUid(uid),
       storedGid: (gid) => callers.storedGid(gid),
       answer: (request, result, reply, undo, wait) => {
-        const change = undo === null ? waitOfChange(this.#vfs, request, this.#options.awaited, result, result) : null;
+        const change = undo === null && !wait ? waitOfChange(this.#vfs, request, this.#options, result, result) : null;
         this.#answer(request, change?.result ?? result, reply, undo, change ?? wait ?? null);
       },
       answerAs: (request, call, convert, reply, undo) => {
         const result = call instanceof Promise ? call.then(convert) : convert(call);
-        const change = undo === null ? waitOfChange(this.#vfs, request, this.#options.awaited, call, result) : null;
+        const change = undo === null ? waitOfChange(this.#vfs, request, this.#options, call, result) : null;
         this.#answer(request, change?.result ?? result, reply, undo, change);
       },
     };

@@ -225,6 +225,10 @@ function fuseOptions(config: WorkerConfig, connected: ConnectedVfs): SessionOpti
     // open-files.ts.
     explicitInvalidation: config.cacheMode !== "none",
     awaited: awaitedChanges(config.flags),
+    // The holders of a mount keep its changes without a file.
+    areChangesKept: config.readOnly
+      ? null
+      : () => (isHeldMount ? connected.keeping?.kept.isComplete : connected.keeping?.areKept()) === true,
     presented: config.uid === null && config.gid === null ? null : { uid: config.uid, gid: config.gid },
   };
 }
