@@ -91,7 +91,7 @@ export class NamedValues {
   }
 
   get #lastName(): string {
-    return this.#values.keys().reduce((last, name) => (name > last ? name : last), "");
+    return [...this.#values.keys()].reduce((last, name) => (name > last ? name : last), "");
   }
 
   #isNews(name: string, id: ValueId): boolean {

@@ -16,7 +16,7 @@ import type { Random } from "@cfs/core";
 import type { SwimOptions } from "./options.ts";
 import { bucketCount } from "./packet-format.ts";
 import { recordOf, type MemberTable } from "./member-table.ts";
-import type { Message } from "./messages.ts";
+import type { MemberRecord, Message } from "./messages.ts";
 import type { NamedValues } from "./named-values.ts";
 
 export interface PushPullParts {
@@ -168,10 +168,7 @@ export class PushPull {
     const frames = [...values.framesOf(buckets), ...records];
     // From a random place on, so that a partial answer is another part each time.
     const start = Math.floor(random.next() * frames.length);
-    // Of a large table, only the part that fits is encoded.
-    const ordered = [...frames.slice(start), ...frames.slice(0, start)]
-      .values()
-      .map((one) => (one instanceof Uint8Array ? one : encode({ type: "record", record: one })));
+    const ordered = encoded([...frames.slice(start), ...frames.slice(0, start)], encode);
     // What is remembered of the asker goes first: a node that comes back must know it before it
     // speaks.
     const row = asker === null ? null : table.row(asker);
@@ -182,6 +179,11 @@ export class PushPull {
     if (ask !== null && !isPartial) packets[0]?.splice(first.length, 1, encode({ type: "sync", ask, isPartial: false }));
     for (const packet of packets.slice(0, answerPacketsMax)) if (packet.length > 0) send(address, packet);
   }
+}
+
+/** Of a large table, only the part that fits an answer is encoded. */
+function* encoded(items: readonly (Uint8Array | MemberRecord)[], encode: PushPullParts["encode"]): Generator<Uint8Array> {
+  for (const item of items) yield item instanceof Uint8Array ? item : encode({ type: "record", record: item });
 }
 
 /** Frames in packets, after `head`. A packet beyond the limit stays empty, and ends the list. */
