@@ -168,11 +168,10 @@ export async function connectVfs(
     throw reason;
   });
   const direct = openDirect({ remote, memory, clock, logger, connect: ways.blocks }, threadsMax, server);
-  const { reader, writer, threads } = direct;
-  if (options.hasDirectWrites !== false) remote.sender = writer;
+  if (options.hasDirectWrites !== false) remote.sender = direct.writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
   const { vfs, cache, snapshotOptions } = openVfs(
-    { remote, reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
+    { remote, reader: direct.reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
     options,
   );
   for (const conflict of conflicts) vfs.conflicts.add(conflict);
@@ -196,8 +195,8 @@ export async function connectVfs(
       // After a conflict the session still ends in order. What the server lacks stays for the next
       // mount.
       if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
-        for (const part of [remote, reader, writer, ways, certificate]) await part?.close();
-        threads?.close();
+        for (const part of [remote, direct.reader, direct.writer, ways, certificate]) await part?.close();
+        direct.threads?.close();
         keeping?.end();
       }
       if (closed.status === "rejected") throw closed.reason;

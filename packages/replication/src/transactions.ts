@@ -12,6 +12,7 @@ import { assert, CfsError, errnoByCode } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random } from "@cfs/core";
 import {
   complete,
+  confirmEntries,
   copyRecord,
   isRecordLocked,
   isSameTransaction,
@@ -260,7 +261,16 @@ export class Transactions implements ShardAccess {
     }
   }
 
+  /** The transaction may remove a directory that counts as empty. */
+  #confirmEmpty(wanted: Missing): Promise<void> | null {
+    return wanted.kind === "inode" && this.#shard.state.inode(wanted.ino)?.entryCount === 0
+      ? confirmEntries(this.#shard, wanted.ino)
+      : null;
+  }
+
   async read(wanted: Missing): Promise<RecordCopy> {
+    const confirming = this.#confirmEmpty(wanted);
+    if (confirming !== null) await confirming;
     for (
       let unlocked = this.#shard.whenUnlocked(ownerOf(wanted));
       unlocked !== null;
@@ -278,7 +288,12 @@ export class Transactions implements ShardAccess {
     const { state, machine } = this.#shard;
     // Chains that overlap would keep a shared directory from those who need all of it.
     const mustWait = (one: Missing): boolean => machine.awaited.has(ownerOf(one)) || isRecordLocked(state.transactions(), one);
-    return Promise.all(wanted.map(async (one) => (mustWait(one) ? this.read(one) : copyRecord(state, one))));
+    const read = async (one: Missing): Promise<RecordCopy> => {
+      const confirming = mustWait(one) ? null : this.#confirmEmpty(one);
+      if (confirming !== null) await confirming;
+      return mustWait(one) ? this.read(one) : copyRecord(state, one);
+    };
+    return Promise.all(wanted.map(read));
   }
 
   async run(command: Command): Promise<Outcome> {

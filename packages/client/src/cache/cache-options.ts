@@ -5,7 +5,7 @@ export interface CacheOptions {
   /** An absolute path. */
   readonly directory: string;
   readonly sizeBytes: number;
-  /** Only for mounts. Default true. */
+  /** Only for mounts. Default true, because a worker can take over a mount of release 0.4.0. */
   readonly hasPassthrough?: boolean | undefined;
 }
 

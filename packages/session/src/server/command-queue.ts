@@ -21,6 +21,7 @@ import { Proposals } from "./proposals.ts";
 import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
 import { commandOf, commandsOf } from "./queue-item.ts";
 import type { Item } from "./queue-item.ts";
+import { confirmRemoval } from "./removed-directories.ts";
 import { logOf, whenFilesExist } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
@@ -261,9 +262,15 @@ export class CommandQueue {
     }
   }
 
-  /** Writes slow down, and then wait, while garbage is being freed. Groups take their own space. */
+  /**
+   * Writes slow down, and then wait, while garbage is being freed. Groups take their own space. The
+   * removal of a directory waits for a look at its names.
+   */
   #whenAdmitted(item: Item): Promise<void> | null {
     const { space } = this.#parts;
+    // The commands of a chain must not wait for each other.
+    if (item.kind === "command" && item.payload === null)
+      return this.#ahead.isActive ? null : confirmRemoval(this.#parts.shards, item.command, () => this.#proposals.allApplied());
     if (item.kind === "group") return space.pace?.(item.group.bytes) ?? null;
     if (item.kind === "packed") return space.pace?.(item.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0)) ?? null;
     if (item.kind !== "command" || item.payload === null || item.command.type !== "write") return null;
