@@ -174,8 +174,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     // A reader has lost no write, and its fsync reports those of others.
     if (!canWrite(file)) return unlocked;
     this.openFiles.noteClose(file);
-    if (unlocked instanceof Promise) return unlocked.then(() => this.openFiles.report(file));
-    this.openFiles.report(file);
+    if (unlocked instanceof Promise) return unlocked.then(() => this.openFiles.reportAtClose(file));
+    return this.openFiles.reportAtClose(file);
   }
 
   lock(handle: number, lock: LockRange, waits: boolean, wait?: VfsWait): Awaitable<void> {

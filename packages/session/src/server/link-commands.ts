@@ -13,12 +13,16 @@ import { CommandQueue } from "./command-queue.ts";
 import type { OpenLink, SessionLinkParts } from "./link-owner.ts";
 import { logAt } from "./shard-logs.ts";
 
+/** With more free space, it does not matter that a mount has an old figure. */
+const watchedBytes = 1 << 30;
+
 export class LinkCommands {
   readonly queue: CommandQueue;
   readonly #parts: SessionLinkParts;
   readonly #link: OpenLink;
   #lastSeq: number;
   #acknowledgedSeq = 0;
+  #reportedBytes: number;
   /** The command whose way to durability is timed; 0 for none. */
   #timedSeq = 0;
   #timedMs = 0;
@@ -27,6 +31,7 @@ export class LinkCommands {
     this.#parts = parts;
     this.#link = link;
     this.#lastSeq = lastSeq;
+    this.#reportedBytes = parts.space.availableBytes;
     this.queue = new CommandQueue(parts, link.clientId, {
       onDurable: (seq) => this.#durable(seq),
       onRejected: link.onRejected,
@@ -106,7 +111,21 @@ export class LinkCommands {
     if (seq < this.#acknowledgedSeq) return;
     this.#acknowledgedSeq = seq;
     this.#link.traces.acknowledged(seq);
+    this.#sendProgress();
+  }
+
+  /** Otherwise a quiet mount would count on space that others have taken, and accept a write. */
+  reportShrunkSpace(): void {
+    if (this.#parts.space.availableBytes < Math.min(watchedBytes, this.#reportedBytes / 2)) this.#sendProgress();
+  }
+
+  #sendProgress(): void {
     const { space } = this.#parts;
-    this.#link.wire.send({ type: "progress", durableSeq: seq, availableBytes: space.windowBytes ?? space.availableBytes });
+    this.#reportedBytes = space.availableBytes;
+    this.#link.wire.send({
+      type: "progress",
+      durableSeq: this.#acknowledgedSeq,
+      availableBytes: space.windowBytes ?? space.availableBytes,
+    });
   }
 }

@@ -157,6 +157,7 @@ export class SessionLink {
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
     } else if (message.type === "ping") {
       this.#wire.answerPing(message.sentMs);
+      this.#welcomed?.commands.reportShrunkSpace();
       if (this.owesRoutes) this.tellRoutes();
     } else if (message.type === "version" || message.type === "died" || message.type === "stuck") this.#notice(message);
     else if (message.type === "cache") this.load.cache = message.report;

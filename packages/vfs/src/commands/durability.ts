@@ -75,6 +75,9 @@ export interface DurabilityOptions {
   readonly remote?: Pick<Remote, "backlog">;
 }
 
+/** About what another mount can have on its way. */
+const contestedBytes = 64 << 20;
+
 export class Durability {
   readonly #memoryBytesMax: number;
   readonly #writeCountMax: number;
@@ -152,6 +155,11 @@ export class Durability {
   /** No command that needs space is on its way. */
   get isSpaceSettled(): boolean {
     return this.#spaceBytes === 0;
+  }
+
+  /** Writes are on their way, and other mounts may take their space first. */
+  get mayLackSpace(): boolean {
+    return !this.isSpaceSettled && this.spaceLeftBytes < contestedBytes;
   }
 
   get hasRoom(): boolean {

@@ -221,6 +221,11 @@ export class OpenFiles {
     throw latched.error;
   }
 
+  /** Other mounts count on the same last bytes, and after the close no program would hear of it. */
+  reportAtClose(file: FileHandle): Awaitable<void> {
+    return this.#durability.mayLackSpace ? this.#sync(file) : this.report(file);
+  }
+
   sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
     const sent = this.#content.sendAtimeOf(handle.ino);
     return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
