@@ -29,7 +29,7 @@ describe.skipIf(whySkipped("passthrough") !== null)("passthrough", () => {
 
   beforeAll(async () => {
     cluster = await Cluster.start({ drives: 1 });
-    cached = await CachedMount.open(cluster, join(cluster.base, "cache"));
+    cached = await CachedMount.open(cluster, join(cluster.base, "cache"), undefined, "--cache-passthrough");
     digests = await writeSet(join(cached.mount.path, "set"), [5 * mib + 1, 6 * mib, 7 * mib]);
     await admin("snapshot create /set --name one");
     await cached.fill("set", digests);
@@ -72,9 +72,12 @@ describe.skipIf(whySkipped("passthrough") !== null)("passthrough", () => {
     expect(await python.run("os.open('f1', os.O_RDWR)")).toBe("EPERM");
   });
 
-  test.for(["--no-cache-passthrough", "--cache-mode none"])("is off with %s, and the status says so", async (flags) => {
-    await using other = await CachedMount.open(cluster, join(cluster.base, "cache"), "256M", ...flags.split(" "));
+  test.for([
+    [[], "no --cache-passthrough"],
+    [["--cache-passthrough", "--cache-mode", "none"], "--cache-mode none"],
+  ] as const)("is off with %j, and the status says so", async ([flags, why]) => {
+    await using other = await CachedMount.open(cluster, join(cluster.base, "cache"), "256M", ...flags);
     await other.fill("set/.snapshots/one", digests);
-    expect(await other.status()).toMatchObject({ passthroughOpenCount: 0, whyNoPassthrough: `the mount has ${flags}` });
+    expect(await other.status()).toMatchObject({ passthroughOpenCount: 0, whyNoPassthrough: `the mount has ${why}` });
   });
 });

@@ -181,7 +181,7 @@ interface Shown {
 
 /** Empty if the options allow passthrough. */
 function whyNoPassthrough({ cache, cacheMode }: WorkerConfig): string {
-  if (cache?.hasPassthrough === false) return "the mount has --no-cache-passthrough";
+  if (cache?.hasPassthrough === false) return "the mount has no --cache-passthrough";
   return cacheMode === "writethrough" ? "" : `the mount has --cache-mode ${cacheMode}`;
 }
 

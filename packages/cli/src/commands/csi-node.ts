@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { jsonLogger, type LogLevel, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption } from "../admin/admin-client.ts";
-import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
+import { type CacheFlags, mountCacheOf, withCacheFlags, withPassthroughFlags } from "../input/cache-flags.ts";
 import { type EndpointFlags, endpointOption } from "../input/csi-endpoint.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
@@ -46,14 +46,15 @@ export function csiNodeCommand(ui: Ui): Command {
     )
     .addOption(httpOption())
     .addOption(logLevelOption());
-  return withCacheFlags(command).action(async ({ endpoint, server, nodeId, stateDir, keeperWait, http, logLevel, ...flags }: NodeFlags) => {
+  withPassthroughFlags(withCacheFlags(command));
+  return command.action(async ({ endpoint, server, nodeId, stateDir, keeperWait, http, logLevel, ...flags }: NodeFlags) => {
     const { runNode } = await import("@cfs/csi/node");
     await runNode({
       socketPath: endpoint,
       http: http ?? null,
       nodeId,
       stateDirectory: stateDir,
-      mount: { server, home: homedir(), logLevel, cache: cacheOptionsOf(flags) },
+      mount: { server, home: homedir(), logLevel, cache: mountCacheOf(flags) },
       keeperWaitMs: keeperWait,
       logger: jsonLogger((line) => ui.stderr.write(line), logLevel),
       signal: ui.signal,

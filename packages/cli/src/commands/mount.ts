@@ -18,7 +18,7 @@ import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { exitCodes } from "../exit.ts";
-import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
+import { type CacheFlags, cacheOptionsOf, mountCacheOf, withCacheFlags, withPassthroughFlags } from "../input/cache-flags.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { type KerberosFlags, useTicket, withKerberosFlags } from "../input/kerberos-flags.ts";
@@ -66,7 +66,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     allowSetId: flags.suid,
     flags: flags.options ?? [],
     cacheMode: flags.cacheMode,
-    cache: cacheOptionsOf(flags),
+    cache: mountCacheOf(flags),
     hasDirectWrites: flags.directWrites,
     dataThreads: flags.dataThreads,
     hasSupervisor: flags.supervisor ?? true,
@@ -179,10 +179,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--no-supervisor", "start no new worker after a kill or a defect; the mount then fails")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
-  withCacheFlags(command, "CFS_MOUNT_CACHE").option(
-    "--no-cache-passthrough",
-    "verify each read from that cache; the kernel then reads no file there by itself",
-  );
+  withPassthroughFlags(withCacheFlags(command, "CFS_MOUNT_CACHE"));
   withTraceFlags(withTransportFlags(withKerberosFlags(command))).option(
     "--upgrade",
     "change the mount that is there to this release, without unmounting",

@@ -33,6 +33,19 @@ export function withCacheFlags(command: Command, variable?: string): Command {
   return command.addOption(directory.argParser(flag(parsePath))).addOption(size.argParser(flag(parseCacheSize)));
 }
 
+/**
+ * For commands that mount. Reads by passthrough verify no checksum, so a user must ask for them.
+ */
+export function mountCacheOf(flags: CacheFlags): CacheOptions | undefined {
+  return cacheOptionsOf({ ...flags, cachePassthrough: flags.cachePassthrough === true });
+}
+
+export function withPassthroughFlags(command: Command): Command {
+  return command
+    .option("--cache-passthrough", "let the kernel read large files from that cache; these reads verify no checksum")
+    .option("--no-cache-passthrough", "verify each read from that cache, which is the default");
+}
+
 /** `spelling` is how the user names the directory at this place. */
 export function cacheOptionsOf(flags: CacheFlags, spelling: string = "--cache-dir DIR"): CacheOptions | undefined {
   const { cacheDir, cacheSize, cachePassthrough } = flags;
