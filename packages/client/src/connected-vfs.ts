@@ -25,7 +25,7 @@ import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
 import { readAheadBytesMax } from "./direct/read-ahead.ts";
 import { ReadCache } from "./direct/read-cache.ts";
-import { keepChanges, replayLeft } from "./kept-files.ts";
+import { type Keeping, keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import type { OwnCertificateParts } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
@@ -89,6 +89,8 @@ export interface ConnectedVfs {
   readonly ids: IdRange | null;
   /** For how long the server has been away; 0 while it answers. */
   readonly waitingMs: () => number;
+  /** Null if no change outlives this process. */
+  readonly keeping: Keeping | null;
   /** The server is away, and the next client on this machine will send what it lacks. */
   readonly isLeftToNext: boolean;
   /** Waits until everything is durable, and ends the session. */
@@ -166,11 +168,10 @@ export async function connectVfs(
     throw reason;
   });
   const direct = openDirect({ remote, memory, clock, logger, connect: ways.blocks }, threadsMax, server);
-  const { reader, writer, threads } = direct;
-  if (options.hasDirectWrites !== false) remote.sender = writer;
+  if (options.hasDirectWrites !== false) remote.sender = direct.writer;
   const inherited = tell && { durableSeq: remote.durableSeq, lastSeq: keeping?.kept.lastSeq ?? 0 };
   const { vfs, cache, snapshotOptions } = openVfs(
-    { remote, reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
+    { remote, reader: direct.reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
     options,
   );
   for (const conflict of conflicts) vfs.conflicts.add(conflict);
@@ -185,16 +186,17 @@ export async function connectVfs(
     mayBeRoot: certificate === null || certificate.ids === null,
     ids,
     waitingMs: () => (remote.state.kind === "connecting" ? clock.monotonicMs() - remote.state.sinceMs : 0),
+    keeping,
     get isLeftToNext() {
-      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || (keeping?.hasFile === true && keeping.kept.isComplete));
+      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.areKept() === true);
     },
     async close() {
       const [closed] = await Promise.allSettled([vfs.close(), cache?.close()]);
       // After a conflict the session still ends in order. What the server lacks stays for the next
       // mount.
       if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
-        for (const part of [remote, reader, writer, ways, certificate]) await part?.close();
-        threads?.close();
+        for (const part of [remote, direct.reader, direct.writer, ways, certificate]) await part?.close();
+        direct.threads?.close();
         keeping?.end();
       }
       if (closed.status === "rejected") throw closed.reason;

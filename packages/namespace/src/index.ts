@@ -37,7 +37,7 @@ export { droppedKeysMax } from "./screening/screening-format.ts";
 export type { ChangeScreening, ScreeningHead } from "./screening/screening-format.ts";
 export { progressCodec, progressIn, screeningBeginning, suspectFragment } from "./screening/screening-progress.ts";
 export type { ScreeningProgress, SegmentSpan } from "./screening/screening-progress.ts";
-export type { CheckScope, Findings, Problem, ShardReader } from "./check/check.ts";
+export type { CheckScope, Findings, Problem, ProblemMend, ShardReader } from "./check/check.ts";
 export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
 export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
@@ -57,7 +57,7 @@ export type { DerivedEntry, DerivedPage } from "./derived/derived-scans.ts";
 export { segmentSumsOf } from "./derived/segment-sums.ts";
 export type { CodeSum, DriveSum, SegmentSums, Sums } from "./derived/segment-sums.ts";
 export { SumTally } from "./derived/sum-tally.ts";
-export { placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
+export { containerOfPlaceKey, fileRange, placeKey, placeRange, segmentOfKey, wasteKey } from "./format/keys.ts";
 export { drawStamp } from "./content/stamps.ts";
 export { storedBytesOf } from "./content/accounting.ts";
 export { fragmentHeaderBytes, isSamePlace } from "./content/segments.ts";
@@ -159,7 +159,11 @@ export {
   listWaste,
   listZombies,
 } from "./state/state-scans.ts";
+export { inodeDamage, readSound, segmentDamage, skipDamaged, soundSegment } from "./state/damaged-records.ts";
+export type { OnDamaged } from "./state/damaged-records.ts";
 export type { DamagedSegment } from "./state/state-scans.ts";
+export { relistVersions } from "./snapshots/lost-versions.ts";
+export { confirmEntries, witnessedEntriesMax } from "./names/entry-witness.ts";
 export { blankInode } from "./state/new-inode.ts";
 export { listAllRecords } from "./state/all-records.ts";
 export { directoriesOf, nameIn } from "./names/name-search.ts";

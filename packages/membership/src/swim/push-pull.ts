@@ -16,7 +16,7 @@ import type { Random } from "@cfs/core";
 import type { SwimOptions } from "./options.ts";
 import { bucketCount } from "./packet-format.ts";
 import { recordOf, type MemberTable } from "./member-table.ts";
-import type { Message } from "./messages.ts";
+import type { MemberRecord, Message } from "./messages.ts";
 import type { NamedValues } from "./named-values.ts";
 
 export interface PushPullParts {
@@ -165,10 +165,10 @@ export class PushPull {
   #tell(address: string, buckets: ReadonlySet<number>, { asker, ask }: Answer, nowMs: number): void {
     const { table, values, encode, send, random, roomBytes } = this.#parts;
     const records = table.recordsOf(buckets, nowMs).filter(({ name }) => name !== asker);
-    const frames = [...values.framesOf(buckets), ...records.map((record) => encode({ type: "record", record }))];
+    const frames = [...values.framesOf(buckets), ...records];
     // From a random place on, so that a partial answer is another part each time.
     const start = Math.floor(random.next() * frames.length);
-    const ordered = [...frames.slice(start), ...frames.slice(0, start)];
+    const ordered = encoded([...frames.slice(start), ...frames.slice(0, start)], encode);
     // What is remembered of the asker goes first: a node that comes back must know it before it
     // speaks.
     const row = asker === null ? null : table.row(asker);
@@ -181,8 +181,13 @@ export class PushPull {
   }
 }
 
-/** Frames in packets, in their order; the first packet begins with `head`. */
-function packed(frames: readonly Uint8Array[], head: readonly Uint8Array[], roomBytes: number): Uint8Array[][] {
+/** Of a large table, only the part that fits an answer is encoded. */
+function* encoded(items: readonly (Uint8Array | MemberRecord)[], encode: PushPullParts["encode"]): Generator<Uint8Array> {
+  for (const item of items) yield item instanceof Uint8Array ? item : encode({ type: "record", record: item });
+}
+
+/** Frames in packets, after `head`. A packet beyond the limit stays empty, and ends the list. */
+function packed(frames: Iterable<Uint8Array>, head: readonly Uint8Array[], roomBytes: number): Uint8Array[][] {
   let packet = [...head];
   let leftBytes = roomBytes;
   for (const frame of head) leftBytes -= frame.length;
@@ -190,7 +195,7 @@ function packed(frames: readonly Uint8Array[], head: readonly Uint8Array[], room
   for (const frame of frames) {
     if (frame.length > leftBytes) {
       packet = [];
-      packets.push(packet);
+      if (packets.push(packet) > answerPacketsMax) break;
       leftBytes = roomBytes;
     }
     packet.push(frame);

@@ -197,6 +197,10 @@ export function placeKey({ drive, container, offsetBytes }: FragmentPlace, id: S
   return ["p", big4(drive), big4(container), big4(offsetBytes / 4096), big8(id)].join("");
 }
 
+export function containerOfPlaceKey(key: KvKey): number {
+  return number4(key, 5);
+}
+
 /** The fragments in the containers [begin, end) of a drive. */
 export function placeRange(drive: number, begin = 0, end: number = twoTo32): { begin: KvKey; end: KvKey } {
   return { begin: `p${big4(drive)}${big4(begin)}`, end: end >= twoTo32 ? `p${big4(drive + 1)}` : `p${big4(drive)}${big4(end)}` };
@@ -445,7 +449,7 @@ export function kindRange(letter: string): { begin: KvKey; end: KvKey } {
 }
 
 /** All regions or all bitmaps of one file, or what the trash has of one directory. */
-export function fileRange(letter: "E" | "N" | "u", ino: InodeNumber): { begin: KvKey; end: KvKey } {
+export function fileRange(letter: "E" | "M" | "N" | "u", ino: InodeNumber): { begin: KvKey; end: KvKey } {
   return { begin: `${letter}${big8(ino)}`, end: `${letter}${big8(ino + 1)}` };
 }
 
