@@ -3,6 +3,7 @@
 import base64
 import errno
 import os
+from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timezone
 from glob import has_magic
@@ -18,6 +19,7 @@ from ._client import client_for
 from ._connection import error_of, from_wire, to_wire
 from ._copies import move_by_copy, plan_copies
 from ._file import CfsFile
+from ._paths import SCHEME, Match, StripProtocol, on_server, split_server
 
 Path = str | os.PathLike[str]
 Paths = Path | Sequence[Path]
@@ -25,7 +27,7 @@ Offsets = int | Sequence[int | None] | None
 Info = dict[str, Any]
 _Value = TypeVar("_Value")
 
-_SCHEME = "cfs://"
+_OWN_SERVERS_MAX = 256
 # Libraries pass these to any file system.
 _IGNORED_OPTIONS = {"use_listings_cache", "listings_expiry_time", "max_paths", "auto_mkdir", "asynchronous"}
 
@@ -55,6 +57,7 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             raise TypeError(f"cfs has no option {unknown[0]!r}; it has server, token, cache_dir and cache_size")
         super().__init__(use_listings_cache=False)
         self._server, self._has_cache = server or "", bool(cache_dir)
+        self._own_servers = deque([self._server], _OWN_SERVERS_MAX)
         self._client = client_for(
             {
                 "server": server or None,
@@ -66,23 +69,38 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         # Wrong settings fail here. And the agent stays while the workers of this process change.
         self._client.call({"call": "ping"})
 
-    @classmethod
-    def _strip_protocol(cls, path: Any) -> Any:
+    _strip_protocol = StripProtocol()
+
+    def _own_path(self, path: Any) -> Any:
+        """Each path of each call passes here before the agent gets it."""
         if isinstance(path, list):
-            return [cls._strip_protocol(one) for one in path]
-        text = stringify_path(path)
-        # No URL parser: "?", "#" and "%" belong to the name.
-        if text.startswith(_SCHEME):
-            text = text.removeprefix(_SCHEME).partition("/")[2]
-        return "/" + text.strip("/")
+            return [self._own_path(one) for one in path]
+        server, plain = split_server(path)
+        if server and server not in self._own_servers:
+            if not self._client.call({"call": "areOwnServers", "servers": server}):
+                raise ValueError(
+                    f"{server!r} in {SCHEME}{server}{plain} is no server of this file system; "
+                    f"for a directory, write /{server}{plain}; for another cluster, make another file system"
+                )
+            self._own_servers.append(server)
+        elif not server and self._server and (text := stringify_path(path)).partition("/")[0] == self._server:
+            # Ray makes this of a URL without a port, but a directory may have that name too.
+            if not self.lexists(f"/{self._server}"):
+                raise ValueError(f"{text!r} may begin with a server; add the port, or a slash before a directory")
+        return plain
+
+    @classmethod
+    def _parent(cls, path: Path) -> str:
+        server, plain = split_server(path)
+        return on_server(server, plain.rpartition("/")[0] or "/")
 
     @staticmethod
     def _get_kwargs_from_urls(path: str) -> dict[str, str]:
-        server = path.startswith(_SCHEME) and path.removeprefix(_SCHEME).partition("/")[0]
+        server = path.startswith(SCHEME) and split_server(path)[0]
         return {"server": server} if server else {}
 
     def unstrip_protocol(self, name: str) -> str:
-        return name if name.startswith(_SCHEME) else f"{_SCHEME}{self._server}{self._strip_protocol(name)}"
+        return name if name.startswith(SCHEME) else f"{SCHEME}{self._server}{self._strip_protocol(name)}"
 
     def _wire(self, path: Path) -> str:
         return to_wire(self._strip_protocol(path))
@@ -168,11 +186,28 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         # fsspec would omit every failure, so `find` and `glob` could return half a data set.
         yield from super().walk(path, maxdepth, topdown, on_error or _omit_hidden, **kwargs)
 
+    def find(
+        self, path: Path, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **kwargs: Any
+    ) -> Any:
+        found = super().find(path, maxdepth, withdirs, detail=True, **kwargs)
+        server, text = split_server(path)[0], stringify_path(path)
+        # Ray asks for HOST:PORT/PATH, and silently drops each name that begins otherwise.
+        if server and text.startswith(server):
+            found = {server + name: {**entry, "name": server + name} for name, entry in found.items()}
+        return found if detail else list(found)
+
+    def glob(self, path: Path, maxdepth: int | None = None, **kwargs: Any) -> Any:
+        server = split_server(path)[0]
+        found = super().glob(stringify_path(path), maxdepth, **kwargs)
+        if isinstance(found, dict):
+            return {on_server(server, name, Match): entry for name, entry in found.items()}
+        return [on_server(server, name, Match) for name in found]
+
     def du(
         self, path: Path, total: bool = True, maxdepth: int | None = None, withdirs: bool = False, **kwargs: Any
     ) -> int | dict[str, int]:
         # fsspec would ask again for each name, and fail at a broken link.
-        found = self.find(path, maxdepth, withdirs, detail=True, **kwargs)
+        found = self.find(self._strip_protocol(path), maxdepth, withdirs, detail=True, **kwargs)
         sizes: dict[str, int] = {name: (entry or self.info(name))["size"] for name, entry in found.items()}
         return sum(sizes.values()) if total else sizes
 
@@ -280,6 +315,8 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         on_error: str | None = None,
         **kwargs: Any,
     ) -> None:
+        # A list must not fail when a part of it is copied.
+        self._strip_protocol([_texts(path1), _texts(path2)])
         try:
             plan = plan_copies(self, path1, _texts(path2), recursive, maxdepth, self.isdir)
         except FileNotFoundError:
@@ -301,6 +338,8 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         **kwargs: Any,
     ) -> None:
         if isinstance(lpath, str | os.PathLike):
+            if os.fspath(lpath).startswith(SCHEME):
+                raise ValueError(f"get writes to this machine, so it cannot write {lpath!r}; use cp")
             # It makes no links: on this machine, they could lead anywhere.
             rpath, lpath, _ = plan_copies(
                 self, rpath, make_path_posix(os.fspath(lpath)), recursive, maxdepth, os.path.isdir

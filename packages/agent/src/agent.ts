@@ -12,6 +12,7 @@ import { createServer } from "node:net";
 import type { Socket } from "node:net";
 import { CfsError } from "@cfs/core";
 import type { FileSystem } from "@cfs/library";
+import { areOwnServers } from "@cfs/library/own-servers";
 import { descriptorCalls } from "@cfs/native";
 import { BatchReads } from "./batch-reads.ts";
 import { failureOf } from "./call.ts";
@@ -66,6 +67,7 @@ export class Agent {
     this.#handlers = {
       hello: () => Promise.reject(new CfsError("INVALID", "a connection has one hello")),
       ping: () => Promise.resolve(process.pid),
+      areOwnServers: ({ servers }, { fs }) => areOwnServers(fs, servers),
       cat: ({ ranges }, call) => reads.cat(ranges, call),
       ...statCalls,
       ...nameCalls,

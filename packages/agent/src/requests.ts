@@ -81,6 +81,7 @@ export interface FileName extends AtPath {
 export interface Requests {
   hello: { readonly version: number; readonly owner: string; readonly settings: Settings; readonly window: WindowOffer | undefined };
   ping: object;
+  areOwnServers: { readonly servers: string };
   stat: { readonly paths: readonly Buffer[]; readonly follows: boolean | undefined };
   resolve: AtPath;
   list: AtPath;
@@ -134,6 +135,7 @@ const readers: { readonly [Call in keyof Requests]: Reader<Requests[Call]> } = {
     window: optional(record({ pid: count, fd: count, nonce: word })),
   }),
   ping: record({}),
+  areOwnServers: record({ servers: text(65_536) }),
   stat: record({ paths: list(path), follows: optional(claim) }),
   resolve: record({ path }),
   list: record({ path }),

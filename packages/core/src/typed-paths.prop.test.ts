@@ -69,3 +69,7 @@ test("a link from the old place to the new one is no conflict", () => {
   symlinkSync(home, join(base, "~"));
   expect(typedPath("~/drive", base)).toBe(join(home, "drive"));
 });
+
+test("a URL of Python is no path", () => {
+  expect(() => typedPath("cfs://node1:9400/a", base)).toThrow("give the host to --server");
+});

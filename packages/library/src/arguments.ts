@@ -15,6 +15,14 @@ const unchangedId = 2 ** 32 - 1;
 
 /** One character for each byte, as in a `Name`. */
 export function pathBytes(path: unknown): string {
+  const bytes = targetBytes(path);
+  // It would name the directory "cfs:".
+  if (bytes.startsWith("cfs://")) throw argumentError("ERR_INVALID_ARG_VALUE", "path", "a path from the root, and no URL", path);
+  return bytes;
+}
+
+/** What a symbolic link may hold. */
+export function targetBytes(path: unknown): string {
   if (typeof path !== "string" && !isUint8Array(path)) throw argumentError("ERR_INVALID_ARG_TYPE", "path", "a string or a Buffer", path);
   const bytes = typeof path === "string" && Buffer.byteLength(path) === path.length ? path : Buffer.from(path).toString("latin1");
   if (bytes.includes("\0")) throw argumentError("ERR_INVALID_ARG_VALUE", "path", "without null bytes", path);

@@ -140,3 +140,12 @@ test("a wrong argument fails with a code, and harms nothing", async () => {
   const connects = [{ server }, { server, readonly: true }, { server, token: "" }].map((options) => codeOf(connect(options)));
   expect(await Promise.all(connects)).toEqual(["EINVAL", "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE"]);
 });
+
+test("a URL is no path, but a link may hold one", async () => {
+  await using bed = new MemoryBed();
+  const [{ fs }, url] = [bed, "cfs://node1:9400/a"];
+  const calls = [fs.mkdir(url, { recursive: true }), fs.rm(url, { recursive: true, force: true }), fs.rename("/a", url)];
+  expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => "ERR_INVALID_ARG_VALUE"));
+  await fs.symlink(url, "/link");
+  expect(await fs.readdir("/")).toEqual(["link"]);
+});

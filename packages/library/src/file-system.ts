@@ -26,6 +26,8 @@ export function vfsCalls(calls: Calls): VfsCalls {
 
 /** For file-keys.ts and streamed-batch.ts. */
 export const callsOfFileSystems: WeakMap<FileSystem, Calls> = new WeakMap();
+/** For own-servers.ts. */
+export const connectionsOfFileSystems: WeakMap<FileSystem, Connection> = new WeakMap();
 
 export function fileSystemOf(connection: Connection): FileSystem {
   const { calls, close } = connection;
@@ -37,5 +39,6 @@ export function fileSystemOf(connection: Connection): FileSystem {
     [Symbol.asyncDispose]: close,
   };
   callsOfFileSystems.set(fs, calls);
+  connectionsOfFileSystems.set(fs, connection);
   return fs;
 }

@@ -8,7 +8,7 @@ import { dirname } from "node:path/posix";
 import { CfsError, unless } from "@cfs/core";
 import type { Attributes } from "@cfs/vfs";
 import type { NodeCalls, Path } from "./api.ts";
-import { encoded, modeOf, optionsOf, pathBytes, switchOf } from "./arguments.ts";
+import { encoded, modeOf, optionsOf, pathBytes, switchOf, targetBytes } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
 import { hasCode } from "./node-errors.ts";
 import { isOrdinary, mustBeDirectory, realNames } from "./path-walk.ts";
@@ -107,7 +107,7 @@ export function nameCalls(calls: Calls): Pick<NodeCalls, NameCall> {
     rename: ofTwo("rename", rename),
     link: ofTwo("link", link),
     symlink: (target, path) =>
-      calls.run(["symlink", target, path], () => make(calls, pathBytes(path), 0o777, Buffer.from(pathBytes(target), "latin1"))),
+      calls.run(["symlink", target, path], () => make(calls, pathBytes(path), 0o777, Buffer.from(targetBytes(target), "latin1"))),
     readlink: naming("readlink", async (walk, path) =>
       Buffer.from(await calls.vfs.readSymlink((await walk.find(path, false)).attributes.ino)).toString("latin1"),
     ),
