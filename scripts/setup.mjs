@@ -17,7 +17,7 @@ import { buildDashboard } from "./setup/dashboard.mjs";
 import { installGuestKernel } from "./setup/guest-kernel.mjs";
 import { installPackages } from "./setup/packages.mjs";
 import { buildNative } from "./setup/native.mjs";
-import { installMoto, installPythonChecks, installPythonUsers, installS3Clients } from "./setup/python.mjs";
+import { installMoto, installOldestFsspec, installPythonChecks, installPythonUsers, installS3Clients } from "./setup/python.mjs";
 import { installSambaModule } from "./setup/samba-module.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
@@ -43,7 +43,7 @@ async function setUp() {
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
     const steps = [buildNative(), buildDashboard()];
     if (isTest) steps.push(installMoto(), installPythonChecks());
-    if (task === "test:system") steps.push(installS3Clients(), installPythonUsers(), installSambaModule(), installGuestKernel());
+    if (task === "test:system") steps.push(installS3Clients(), installPythonUsers(), installOldestFsspec(), installSambaModule(), installGuestKernel());
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

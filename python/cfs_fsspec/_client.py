@@ -60,9 +60,11 @@ class Client:
                 connection.send(request if note is None else {**request, "note": note}, payload)
                 reply, data = connection.receive()
                 while "note" in reply or "part" in reply:
-                    note = reply.get("note", note)
+                    # An intent counts from when the agent may act on it.
+                    note = note if reply.get("isIntent") else reply.get("note", note)
                     # The agent fills the other half of the window while the caller reads this one.
                     connection.send({"call": "next"})
+                    note = reply.get("note", note)
                     if "part" in reply:
                         yield reply["part"], data
                         loss_count = 0

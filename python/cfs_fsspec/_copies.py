@@ -73,19 +73,61 @@ def plan_copies(
     return Copies(list(targets), list(targets.values()), links)
 
 
-def move_by_copy(fs: "CfsFileSystem", source: str, target: str) -> None:
+def move(fs: "CfsFileSystem", path1: "Paths", path2: "Paths") -> None:
+    if isinstance(path2, str | os.PathLike):
+        sources, target = fs._expand(path1), fs._strip_protocol(path2)
+        is_one = isinstance(path1, str | os.PathLike) and sources == [fs._strip_protocol(path1)]
+        if is_one and (sources == [target] or not (os.fspath(path2).endswith("/") or fs.isdir(target))):
+            targets = [target]
+        else:
+            targets = [f"{target}/{source.rpartition('/')[2]}" for source in sources]
+    else:
+        sources, targets = fs._expand(path1), fs._strip_protocol(list(path2))
+    if not len(sources) == len(targets) == len(set(targets)):
+        raise OSError(errno.EINVAL, "each source needs a target of its own, so nothing was moved")
+    for source, target in zip(sources, targets, strict=True):
+        try:
+            fs._call("rename", source, target=fs._wire(target))
+        except OSError as error:
+            if error.errno != errno.EXDEV:
+                raise
+            _move_by_copy(fs, source, target)
+
+
+def _state(fs: "CfsFileSystem", top: str) -> dict[str, tuple[int, int, float] | None]:
+    """What shows a change of each file of a tree. Directories have None."""
+    names = [top]
+    if fs._type(top, follows=False) == "directory":
+        names = fs.find(top, withdirs=True, drafts=True)
+    return {
+        name: None if found["type"] == "directory" else (found["ino"], found["size"], found["mtime"])
+        for name, found in zip(names, fs._infos(names, follows=False), strict=True)
+        if not isinstance(found, OSError)
+    }
+
+
+def _move_by_copy(fs: "CfsFileSystem", source: str, target: str) -> None:
     """No rename crosses the border of a quota. The source goes when its whole copy is durable."""
     source, target = (
         f"{fs._resolve(parent).rstrip('/')}/{name}" for parent, name in map(os.path.split, (source, target))
     )
     if f"{target}/".startswith(f"{source}/"):
         raise OSError(errno.EINVAL, "a directory cannot move into itself", source, None, target)
-    draft = draft_beside(target)
+    draft, before = draft_beside(target), _state(fs, source)
     try:
         fs._call("copyLink" if fs._type(source, follows=False) == "link" else "clone", source, target=fs._wire(draft))
+        if _state(fs, source) != before:
+            raise OSError(errno.EBUSY, "another program has changed the source, so nothing was moved")
         fs._call("rename", draft, target=fs._wire(target))
     except OSError as error:
         with suppress(OSError):
             fs._remove([draft], "tree")
         raise OSError(error.errno, error.strerror, source, None, target) from None
-    fs._remove([source], "tree")
+    # Only what was copied goes. A file that is new or has changed since then stays, with an error.
+    files = [name for name, state in before.items() if state is not None]
+    if {name: state for name, state in _state(fs, source).items() if name in before} != before:
+        raise OSError(
+            errno.EBUSY, "another program has changed the source, so it stays beside its copy", source, None, target
+        )
+    fs._remove(files, "file")
+    fs._remove(sorted(before.keys() - set(files), reverse=True), "directory")

@@ -4,7 +4,9 @@ import errno
 import io
 import operator
 import os
+import re
 import threading
+import warnings
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +23,9 @@ if TYPE_CHECKING:
 _READ_BUFFER_BYTES = 128 << 10
 _OFFSET_MAX = 2**53 - 1
 
+# As in packages/core/src/drafts.ts.
+_DRAFT = re.compile(r"\.cfs-draft-(?:clone|discard|restore|s3|site|sync)-[0-9a-z-]{1,100}")
+
 _files: "weakref.WeakSet[CfsFile]" = weakref.WeakSet()
 
 
@@ -29,10 +34,27 @@ def draft_beside(path: str) -> str:
     return f"{path.rpartition('/')[0]}/.cfs-draft-clone-{os.urandom(12).hex()}"
 
 
+def is_draft(name: str) -> bool:
+    return _DRAFT.fullmatch(name) is not None
+
+
 class CfsFile(io.BufferedIOBase):
     """What `CfsFileSystem.open` returns. `fsync` and `close` make its data durable."""
 
-    def __init__(self, fs: "CfsFileSystem", client: Client, path: str, mode: str, *, autocommit: bool = True) -> None:
+    # `blockcache::` of fsspec reads this, sets `cache` and `closed`, and calls `_fetch_range`.
+    blocksize = 5 << 20
+    cache: Any = None
+
+    def __init__(
+        self,
+        fs: "CfsFileSystem",
+        client: Client,
+        path: str,
+        mode: str,
+        *,
+        autocommit: bool = True,
+        is_new: bool = False,
+    ) -> None:
         self.fs, self.path, self.mode = fs, path, mode
         self._client = client
         self._lock = threading.RLock()
@@ -48,6 +70,7 @@ class CfsFile(io.BufferedIOBase):
                 raise ValueError(f"a transaction replaces whole files, so it needs the mode 'wb', not {mode!r}")
             real = fs._resolve(path)
             self._stored_path, self._replaces = draft_beside(real), to_wire(real)
+        self._is_new = is_new
         self._is_inherited = False
         self._ahead, self._ahead_offset = b"", 0
         # These bytes end at the position.
@@ -91,6 +114,14 @@ class CfsFile(io.BufferedIOBase):
         return True
 
     @property
+    def closed(self) -> bool:
+        return super().closed
+
+    @closed.setter
+    def closed(self, value: bool) -> None:
+        """`blockcache::` sets it after `close`."""
+
+    @property
     def size(self) -> int:
         """The size that the file has now."""
         self.flush()
@@ -111,6 +142,18 @@ class CfsFile(io.BufferedIOBase):
             return position
 
     def _fetch(self, offset: int, size: int) -> Iterator[memoryview]:
+        if self.cache is None:
+            yield from self._fetch_uncached(offset, size)
+            return
+        data = self.cache._fetch(offset, min(offset + size, self.cache.size))
+        # fsspec counts a block behind the end, and would take a file with one hole for complete.
+        getattr(self.cache, "blocks", set()).discard(-(-self.cache.size // self.blocksize))
+        yield memoryview(data)
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        return b"".join(map(bytes, self._fetch_uncached(start, end - start))) if end > start else b""
+
+    def _fetch_uncached(self, offset: int, size: int) -> Iterator[memoryview]:
         request = self._request("read", start=offset, end=min(offset + size, _OFFSET_MAX))
         for _, data in self._client.stream(lambda: request):
             request["start"] += len(data)
@@ -191,6 +234,13 @@ class CfsFile(io.BufferedIOBase):
             for start in range(0, len(data), PAYLOAD_BYTES_MAX):
                 mark = self._call("write", data[start : start + PAYLOAD_BYTES_MAX], start=offset + start)
                 self._unsynced, self._position = mark, mark["end"]
+                if mark.get("isGuessed"):
+                    text = f"cfs agent restarted during an append to {self.path}, which has these bytes once"
+                    warnings.warn(
+                        f"{text}; if another program has appended the same, they are missing",
+                        RuntimeWarning,
+                        stacklevel=2,
+                    )
 
     def _send_unsent(self) -> None:
         if self._unsent:
@@ -234,13 +284,21 @@ class CfsFile(io.BufferedIOBase):
                     with self._noting_errors():
                         self._call("close", syncs=self.writable() and not self._is_inherited)
 
+    def __exit__(self, exc_type: Any, exc_val: Any, exc_tb: Any) -> None:
+        # The caller may catch the exception, and then commit half a file.
+        self._has_failed |= exc_type is not None and self._replaces is not None
+        self.close()
+
+    def must_be_whole(self) -> None:
+        if self._has_failed:
+            raise OSError(errno.EIO, "a write has failed, so the old file stays", self.path)
+
     def commit(self) -> None:
         """Ends a transaction: the file gets its name."""
         self.close()
-        if self._has_failed:
-            raise OSError(errno.EIO, "a write has failed, so the old file stays", self.path)
+        self.must_be_whole()
         if self._replaces is not None:
-            self._call("rename", target=self._replaces)
+            self._call("renameToNew" if self._is_new else "rename", target=self._replaces)
             self._stored_path, self._replaces = self.path, None
 
     def discard(self) -> None:

@@ -1,11 +1,14 @@
 """The calls of fsspec as calls to the agent. It caches nothing: the agent's cache is coherent."""
 
-import base64
 import errno
+import io
 import os
+import warnings
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from datetime import datetime, timezone
+from functools import partial
 from glob import has_magic
 from typing import Any, Literal, TypeVar
 
@@ -15,11 +18,15 @@ from fsspec.implementations.local import make_path_posix
 from fsspec.utils import stringify_path
 
 from ._batches import batches_of, read_ranges
+from ._changes import changes_of
 from ._client import client_for
 from ._connection import error_of, from_wire, to_wire
-from ._copies import move_by_copy, plan_copies
-from ._file import CfsFile
+from ._copies import move, plan_copies
+from ._file import CfsFile, is_draft
 from ._paths import SCHEME, Match, StripProtocol, on_server, split_server
+from ._puts import layers, whole_file
+from ._transaction import CfsTransaction
+from ._walks import must_be_readable, omit_missing, omit_unmatched
 
 Path = str | os.PathLike[str]
 Paths = Path | Sequence[Path]
@@ -42,6 +49,7 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     protocol = "cfs"
     root_marker = "/"
+    transaction_type = CfsTransaction
 
     def __init__(
         self,
@@ -83,10 +91,10 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
                     f"for a directory, write /{server}{plain}; for another cluster, make another file system"
                 )
             self._own_servers.append(server)
-        elif not server and self._server and (text := stringify_path(path)).partition("/")[0] == self._server:
-            # Ray makes this of a URL without a port, but a directory may have that name too.
-            if not self.lexists(f"/{self._server}"):
-                raise ValueError(f"{text!r} may begin with a server; add the port, or a slash before a directory")
+        # Ray makes this of a URL without a port, but a directory may have that name too.
+        is_doubtful = self._server and not server and stringify_path(path).partition("/")[0] == self._server
+        if is_doubtful and not self.lexists(f"/{self._server}"):
+            raise ValueError(f"{plain[1:]!r} may begin with a server; add the port, or a slash before a directory")
         return plain
 
     @classmethod
@@ -101,6 +109,26 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def unstrip_protocol(self, name: str) -> str:
         return name if name.startswith(SCHEME) else f"{SCHEME}{self._server}{self._strip_protocol(name)}"
+
+    @property
+    def _intrans(self) -> bool:
+        return self._transaction is not None and bool(self._transaction.is_open)
+
+    @_intrans.setter
+    def _intrans(self, value: bool) -> None:
+        """fsspec sets it at the start. Only the transaction knows it."""
+
+    def start_transaction(self) -> Any:
+        if self._intrans:
+            has_files = bool(self.transaction.files)
+            self.transaction.complete(commit=False)
+            if has_files:
+                raise RuntimeError("the last transaction was never ended, so its files are discarded")
+        self.transaction.start()
+        return self.transaction
+
+    def end_transaction(self) -> None:
+        self.transaction.complete()
 
     def _wire(self, path: Path) -> str:
         return to_wire(self._strip_protocol(path))
@@ -164,7 +192,8 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def modified(self, path: Path) -> datetime:
         return datetime.fromtimestamp(self.info(path)["mtime"], timezone.utc)
 
-    def ls(self, path: Path, detail: bool = True, **kwargs: Any) -> list[Any]:
+    def ls(self, path: Path, detail: bool = True, drafts: bool = False, **kwargs: Any) -> list[Any]:
+        """Drafts are the unfinished files of others, so it lists them only on request."""
         prefix = self._strip_protocol(path).rstrip("/")
         entries: list[Info] = []
 
@@ -174,7 +203,8 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
         try:
             for page, _ in self._client.stream(from_start):
-                entries += ({**entry, "name": f"{prefix}/{from_wire(entry['name'])}"} for entry in page)
+                shown = (entry for entry in page if drafts or not is_draft(entry["name"]))
+                entries += ({**entry, "name": f"{prefix}/{from_wire(entry['name'])}"} for entry in shown)
         except NotADirectoryError:
             entries = [self.info(path)]
         entries.sort(key=lambda entry: entry["name"])
@@ -184,7 +214,9 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         self, path: Path, maxdepth: int | None = None, topdown: bool = True, on_error: Any = None, **kwargs: Any
     ) -> Iterator[tuple[str, Any, Any]]:
         # fsspec would omit every failure, so `find` and `glob` could return half a data set.
-        yield from super().walk(path, maxdepth, topdown, on_error or _omit_hidden, **kwargs)
+        # It also passes only unknown options on to the directories below.
+        kwargs["on_each_error"] = on_error = on_error or kwargs.get("on_each_error", omit_missing)
+        yield from super().walk(path, maxdepth, topdown, on_error, **kwargs)
 
     def find(
         self, path: Path, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **kwargs: Any
@@ -197,7 +229,8 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         return found if detail else list(found)
 
     def glob(self, path: Path, maxdepth: int | None = None, **kwargs: Any) -> Any:
-        server = split_server(path)[0]
+        server, pattern = split_server(path)
+        kwargs = {"on_error": omit_unmatched(pattern), "drafts": ".cfs-draft-" in pattern, **kwargs}
         found = super().glob(stringify_path(path), maxdepth, **kwargs)
         if isinstance(found, dict):
             return {on_server(server, name, Match): entry for name, entry in found.items()}
@@ -207,15 +240,27 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         self, path: Path, total: bool = True, maxdepth: int | None = None, withdirs: bool = False, **kwargs: Any
     ) -> int | dict[str, int]:
         # fsspec would ask again for each name, and fail at a broken link.
-        found = self.find(self._strip_protocol(path), maxdepth, withdirs, detail=True, **kwargs)
+        found = self.find(self._strip_protocol(path), maxdepth, withdirs, detail=True, **{"drafts": True, **kwargs})
         sizes: dict[str, int] = {name: (entry or self.info(name))["size"] for name, entry in found.items()}
         return sum(sizes.values()) if total else sizes
 
     def _files_in(self, path: str) -> list[str]:
         return [name for name, entry in self.find(path, detail=True).items() if entry["type"] == "file"]
 
+    def open(self, path: Path, mode: str = "rb", *args: Any, **kwargs: Any) -> Any:
+        is_deferred = self._intrans and "r" not in mode and not kwargs.get("autocommit")
+        if not is_deferred:
+            return super().open(path, mode, *args, **kwargs)
+        # A layer for text or compression must be closed before the commit.
+        file = super().open(path, mode, *args, **{**kwargs, "autocommit": False})
+        self.transaction.add(file, os.fspath(path))
+        return file
+
     def _open(self, path: Path, mode: str = "rb", *args: Any, autocommit: bool = True, **kwargs: Any) -> CfsFile:
-        return CfsFile(self, self._client, self._strip_protocol(path), mode, autocommit=autocommit)
+        file = CfsFile(self, self._client, self._strip_protocol(path), mode, autocommit=autocommit)
+        if not autocommit and file.writable() and self._intrans:
+            self.transaction.add(file, file.path)
+        return file
 
     def cat_file(self, path: Path, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         return _value(self.cat_ranges([path], start, end)[0])
@@ -255,17 +300,60 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             if on_error != "omit" or isinstance(result, bytes)
         }
 
+    def _put(self, path: Path, mode: str, kwargs: Info) -> AbstractContextManager[CfsFile]:
+        defer = None
+        if not kwargs.get("autocommit", not self._intrans):
+            # Outside a transaction, the file waits for `end_transaction`, as with `open`.
+            transaction = self.transaction
+            defer = partial(transaction.add, path=os.fspath(path)) if self._intrans else transaction.files.append
+        return whole_file(self, path, is_new=mode == "create", defer=defer)
+
     def pipe_file(self, path: Path, value: bytes, mode: str = "overwrite", **kwargs: Any) -> None:
-        # A value of the wrong type must not truncate the file.
-        with memoryview(value) as data, self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
-            file.write(data)
+        with memoryview(value) as data, self._put(path, mode, kwargs) as file, layers(file, **kwargs) as top:
+            top.write(data)
+
+    def write_text(
+        self,
+        path: Path,
+        value: str,
+        encoding: str | None = None,
+        errors: str | None = None,
+        newline: str | None = None,
+        **kwargs: Any,
+    ) -> int:
+        with io.TextIOWrapper(data := io.BytesIO(), encoding, errors, newline) as text:
+            count = text.write(value)
+            text.flush()
+            self.pipe_file(path, data.getvalue(), **kwargs)
+        return count
 
     def put_file(
         self, lpath: Path, rpath: Path, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite", **kwargs: Any
     ) -> None:
-        if mode == "create" and os.path.isfile(lpath):
-            self.pipe_file(rpath, b"", mode)
-        super().put_file(lpath, rpath, callback, **kwargs)
+        if os.path.isdir(lpath):
+            self.makedirs(rpath, exist_ok=True)
+            return
+        with open(lpath, "rb") as source, self._put(rpath, mode, kwargs) as file, layers(file, **kwargs) as top:
+            callback.set_size(os.fstat(source.fileno()).st_size)
+            while data := source.read(self.blocksize):
+                top.write(data)
+                callback.relative_update(len(data))
+
+    def put(
+        self,
+        lpath: Paths,
+        rpath: Paths,
+        recursive: bool = False,
+        callback: Any = DEFAULT_CALLBACK,
+        maxdepth: int | None = None,
+        **kwargs: Any,
+    ) -> None:
+        sources, targets = _texts(lpath), _texts(rpath)
+        self._strip_protocol(targets)
+        if recursive and not (isinstance(sources, list) and isinstance(targets, list)):
+            for source in [sources] if isinstance(sources, str) else sources:
+                must_be_readable(make_path_posix(source), maxdepth)
+        super().put(sources, targets, recursive, callback, maxdepth, **kwargs)
 
     def touch(self, path: Path, truncate: bool = True, **kwargs: Any) -> None:
         self.open(path, "wb" if truncate else "ab").close()
@@ -304,7 +392,12 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             self._remove(sorted(paths, reverse=True), "tree" if recursive else "file")
 
     def cp_file(self, path1: Path, path2: Path, **kwargs: Any) -> None:
-        self._call("copy", path1, target=self._wire(path2))
+        target = self._wire(path2)
+        if self.info(path1)["type"] == "directory":
+            self._call("copy", path1, target=target)
+            return
+        with whole_file(self, path2) as file:
+            self._call("copy", path1, target=self._wire(file._stored_path))
 
     def copy(
         self,
@@ -341,9 +434,12 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             if os.fspath(lpath).startswith(SCHEME):
                 raise ValueError(f"get writes to this machine, so it cannot write {lpath!r}; use cp")
             # It makes no links: on this machine, they could lead anywhere.
-            rpath, lpath, _ = plan_copies(
+            rpath, lpath, links = plan_copies(
                 self, rpath, make_path_posix(os.fspath(lpath)), recursive, maxdepth, os.path.isdir
             )
+            if links:
+                text = f"get leaves out {len(links)} links that lead to no file, such as {links[0][0]}"
+                warnings.warn(text, RuntimeWarning, stacklevel=2)
         super().get(rpath, lpath, recursive, callback, maxdepth, **kwargs)
 
     def mv(
@@ -352,24 +448,7 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         """As mv(1): moves each source, into the target if that is a directory."""
         if maxdepth is not None:
             raise ValueError("mv renames whole trees, so it takes no maxdepth")
-        if isinstance(path2, str | os.PathLike):
-            sources, target = self._expand(path1), self._strip_protocol(path2)
-            is_one = isinstance(path1, str | os.PathLike) and sources == [self._strip_protocol(path1)]
-            if is_one and (sources == [target] or not (os.fspath(path2).endswith("/") or self.isdir(target))):
-                targets = [target]
-            else:
-                targets = [f"{target}/{source.rpartition('/')[2]}" for source in sources]
-        else:
-            sources, targets = self._expand(path1), self._strip_protocol(list(path2))
-        if not len(sources) == len(targets) == len(set(targets)):
-            raise OSError(errno.EINVAL, "each source needs a target of its own, so nothing was moved")
-        for source, target in zip(sources, targets, strict=True):
-            try:
-                self._call("rename", source, target=self._wire(target))
-            except OSError as error:
-                if error.errno != errno.EXDEV:
-                    raise
-                move_by_copy(self, source, target)
+        move(self, path1, path2)
 
     def clone(self, source: Path, target: Path) -> None:
         """Copies a file or a tree without copying its data. The target must not exist."""
@@ -399,30 +478,11 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         since: the `position` of an event, or a time. Default: the moment of this call.
         follow: wait for more events, instead of ending at the present.
         """
-        if isinstance(since, datetime):
-            since = f"t{int(since.timestamp() * 1000)}"
-        request = {"call": "changes", "path": self._wire(path), "follows": bool(follow)}
-        request["since"] = self._client.call(request) if since is None else since
-
-        def events() -> Iterator[Info]:
-            for event, _ in self._client.stream(lambda: request):
-                if event is not None:
-                    request["since"] = event["position"]
-                    for field in "path", "from":
-                        if exact := event.get(f"{field}Base64"):
-                            event[field] = base64.b64decode(exact).decode("utf-8", "surrogateescape")
-                    yield event
-
-        return events()
+        return changes_of(self._client, self._wire(path), since, follow)
 
 
 def _texts(paths: Paths) -> str | list[str]:
     return os.fspath(paths) if isinstance(paths, str | os.PathLike) else [os.fspath(path) for path in paths]
-
-
-def _omit_hidden(error: OSError) -> None:
-    if not isinstance(error, FileNotFoundError | NotADirectoryError | PermissionError):
-        raise error
 
 
 def _value(result: _Value | OSError) -> _Value:

@@ -141,7 +141,7 @@ def test_a_transaction_replaces_a_file_or_leaves_it(fs, top):
     with pytest.raises(KeyError), fs.transaction:
         fs.pipe(path, b"second")
         raise KeyError
-    assert fs.cat(top, recursive=True) == {path: b"first"}
+    assert (fs.find(top, drafts=True), fs.cat(path)) == ([path], b"first")
 
 
 def test_a_write_over_the_quota_is_never_committed(server, fs, top):
@@ -150,7 +150,8 @@ def test_a_write_over_the_quota_is_never_committed(server, fs, top):
     with pytest.raises(OSError, match="old file stays"), fs.transaction, pytest.raises(OSError) as caught:
         fs.pipe(f"{top}/state", bytes(200 * MIB))
     assert caught.value.errno == errno.EDQUOT
-    assert fs.cat(top, recursive=True) == {f"{top}/state": b"old"}
+    pytest.raises(OSError, fs.pipe, f"{top}/state", bytes(200 * MIB))
+    assert (fs.find(top, drafts=True), fs.cat(f"{top}/state")) == ([f"{top}/state"], b"old")
 
 
 def test_snapshots_clones_and_the_cache(fs, other, top):
@@ -193,3 +194,16 @@ def test_pandas_and_pyarrow(server, fs, top):
     pyarrow.dataset.write_dataset(table, f"{top}/set", filesystem=fs, format="parquet", partitioning=["part"])
     read = pyarrow.dataset.dataset(f"{top}/set", filesystem=fs, partitioning=["part"]).to_table()
     assert read.sort_by("n").to_pydict() == table.to_pydict()
+
+
+def test_the_block_cache_of_fsspec(server, fs, top, tmp_path):
+    block = fs.open(f"{top}/f", "wb").blocksize
+    fs.pipe(f"{top}/f", data := os.urandom(2 * block))
+    url, options = f"blockcache::cfs://{server.address}{top}/f", {"blockcache": {"cache_storage": str(tmp_path)}}
+    # The first turn leaves a hole in the cached file, and the last one needs no server.
+    for start in block + 1, 0, 1:
+        with fsspec.open(url, **options) as file:
+            file.seek(start)
+            assert file.read() == data[start:]
+        if start == 0:
+            fs.rm(f"{top}/f")

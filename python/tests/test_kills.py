@@ -52,6 +52,7 @@ def cut_off(fs, calls, moment, meanwhile=lambda: None):
         return list(pool.map(run, calls))
 
 
+@pytest.mark.filterwarnings("ignore:cfs agent restarted")
 @pytest.mark.parametrize("moment", ["note", "done"])
 def test_each_change_happens_once(fs, other, top, moment):
     fs.pipe({f"{top}/{name}": name.encode() for name in ["moved", "removed", "tree/a", "source/a", "log"]})
@@ -76,6 +77,18 @@ def test_each_change_happens_once(fs, other, top, moment):
     assert other.isdir(f"{top}/made")
     assert [snapshot["name"] for snapshot in fs.list_snapshots()] == ["new"]
     fs.delete_snapshot("new")
+
+
+def test_an_append_is_never_silently_taken_for_that_of_another(fs, other, top):
+    def append(client):
+        with client.open(f"{top}/log", "ab") as file:
+            file.write(b"x")
+
+    cut_off(fs, [lambda: append(fs)], "note", lambda: append(other))
+    assert other.cat(f"{top}/log") == b"xx"
+    pytest.raises(OSError, cut_off, fs, [lambda: append(fs)], "done", lambda: append(other)).match("may or may not")
+    pytest.warns(RuntimeWarning, cut_off, fs, [lambda: append(fs)], "done")
+    assert other.cat(f"{top}/log") == b"xxxxx"
 
 
 def test_reads_and_the_feed_go_on(fs, top):
@@ -126,7 +139,8 @@ def test_a_write_that_is_gone_after_a_kill_is_reported(fs, other, top):
     file = fs.open(f"{top}/f", "wb")
     file.write(b"ours")
     file.flush()
-    other.pipe(f"{top}/f", b"gone")
+    with other.open(f"{top}/f", "wb") as theirs:
+        theirs.write(b"gone")
     kill(agent_of(fs))
     pytest.raises(OSError, file.close).match("lacks the last write")
 

@@ -4,7 +4,9 @@ import errno
 import json
 import os
 import shutil
+import struct
 import subprocess
+import warnings
 from pathlib import Path
 
 import pytest
@@ -54,7 +56,8 @@ def test_rm_follows_no_link(fs, top, linked):
 def test_a_tree_with_links_can_be_read(fs, linked, tmp_path):
     assert fs.cat(linked, recursive=True) == {f"{linked}/latest": b"1", f"{linked}/v1": b"1"}
     assert fs.du(linked) == 2 + len("../outside" + "missing" + "loop")
-    fs.get(linked, tmp_path, recursive=True)
+    with pytest.warns(RuntimeWarning, match="leaves out 3 links"):
+        fs.get(linked, tmp_path, recursive=True)
     assert sorted(os.listdir(tmp_path / "set")) == ["latest", "v1"]
 
 
@@ -108,7 +111,7 @@ def test_retention_and_the_feed_see_only_the_end_of_a_transaction(server, fs, ot
     until(lambda: is_locked("state"))
     with fs.transaction:
         assert pytest.raises(PermissionError, fs.open, f"{top}/state", "wb").value.filename == f"{top}/state"
-    assert fs.find(top) == [f"{top}/later", f"{top}/state"]
+    assert fs.find(top, drafts=True) == [f"{top}/later", f"{top}/state"]
 
 
 def test_mv_crosses_a_quota_whole_or_not_at_all(server, fs, top, linked):
@@ -121,7 +124,7 @@ def test_mv_crosses_a_quota_whole_or_not_at_all(server, fs, top, linked):
     fs.mv(f"{inside}/out", f"{inside}/set")
     assert (types_in(fs, f"{inside}/set"), fs.cat(f"{inside}/f")) == (before, b"new")
     assert pytest.raises(OSError, fs.mv, f"{top}/many", inside).value.errno == errno.EDQUOT
-    assert fs.ls(inside, detail=False) == [f"{inside}/f", f"{inside}/set"]
+    assert fs.ls(inside, detail=False, drafts=True) == [f"{inside}/f", f"{inside}/set"]
     assert (fs.ls(top, detail=False), fs.cat(list(many))) == ([f"{top}/many", f"{top}/outside"], many)
 
 
@@ -173,8 +176,92 @@ def test_a_user_gets_errors_for_what_is_not_granted(server, fs, top):
         pytest.raises(PermissionError, own.create_snapshot, top, "managed")
         pytest.raises(PermissionError, own.cp, f"{top}/set", f"{top}/copy", recursive=True)
         pytest.raises(PermissionError, own.open, f"{top}/of-root", "wb", autocommit=False)
+        pytest.raises(PermissionError, own.pipe, f"{top}/of-root", b"")
         with own.open(f"{top}/of-root") as file:
             forged = {**file._file, "id": "other", "flags": "r+"}
             pytest.raises(PermissionError, file._call, "size", file=forged)
 
     as_user(server, ["--grant", f"manage:{top}"], work)
+
+
+def test_no_walk_leaves_out_what_the_user_may_not_read(server, fs, top):
+    fs.pipe({f"{top}/set/a=1/f": b"", f"{top}/set/a=2/deep/f": b""})
+    fs.chmod(top, 0o777)
+    fs.chmod(f"{top}/set/a=2/deep", 0o700)
+    (local := server.base / top[1:]).mkdir()
+    (local / "closed").mkdir(0o700)
+
+    def work(own):
+        import pyarrow.fs
+
+        listing = pyarrow.fs.FSSpecHandler(own).get_file_info_selector
+        pytest.raises(PermissionError, listing, pyarrow.fs.FileSelector(f"{top}/set", recursive=True))
+        for pattern in "**", "*/*/f", "a=?/**/f":
+            pytest.raises(PermissionError, own.glob, f"{top}/set/{pattern}")
+        pytest.raises(PermissionError, own.du, top)
+        pytest.raises(PermissionError, own.cat, top, recursive=True)
+        pytest.raises(PermissionError, own.put, str(local), f"{top}/put", recursive=True)
+        assert own.glob(f"{top}/*/a=1/**/f") == own.find(top, on_error="omit") == [f"{top}/set/a=1/f"]
+
+    # The user may not read the files of Python.
+    pytest.importorskip("pyarrow.fs")
+    as_user(server, [], work)
+
+
+@pytest.mark.parametrize("mode", [0o755, 0o1777])
+def test_a_file_that_the_user_may_not_replace_is_written_with_a_warning(server, fs, top, mode):
+    fs.pipe(f"{top}/f", b"old and long")
+    fs.chmod(f"{top}/f", 0o666)
+    fs.chmod(top, mode)
+
+    def work(own):
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            pytest.raises(RuntimeWarning, own.pipe, f"{top}/f", b"new")
+        assert own.cat(f"{top}/f") == b"old and long"
+        pytest.warns(RuntimeWarning, own.pipe, f"{top}/f", b"new")
+
+    as_user(server, [], work)
+    assert (fs.find(top, drafts=True), fs.cat(f"{top}/f")) == ([f"{top}/f"], b"new")
+
+
+def test_a_put_keeps_the_acl_and_the_attributes(server, fs, top, tmp_path):
+    def acl(uid):
+        entries = [(1, 6, -1), (2, 4, uid), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
+        return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+
+    if not os.path.exists("/dev/fuse"):
+        pytest.skip("only a mount can set attributes")
+    fs.pipe({f"{top}/with": b"", f"{top}/without": b""})
+    words = [os.environ["CFS_PROGRAM"], "mount", tmp_path, "--server", server.address, "--subdir", top]
+    with subprocess.Popen(words) as mount:
+        try:
+            until(lambda: os.path.ismount(tmp_path))
+            wanted = {"system.posix_acl_access": acl(7), "user.tag": b"x"}
+            for name, value in wanted.items():
+                os.setxattr(tmp_path / "with", name, value)
+            os.setxattr(tmp_path, "system.posix_acl_default", acl(8))
+            fs.pipe({f"{top}/with": b"new", f"{top}/without": b"new"})
+            for file, kept in (tmp_path / "with", wanted), (tmp_path / "without", {}):
+                assert {name: os.getxattr(file, name) for name in os.listxattr(file)} == kept
+        finally:
+            subprocess.run(["umount", "--lazy", tmp_path], check=False)
+            mount.terminate()
+
+
+@pytest.mark.parametrize("step", ["clone", "rename"])
+@pytest.mark.parametrize("name", ["old", "new"])
+def test_mv_across_a_quota_loses_no_write_of_others(server, fs, other, top, monkeypatch, step, name):
+    fs.pipe({f"{top}/set/old": b"1", f"{top}/q/f": b""})
+    server.admin("quota", "set", f"{top}/q", "--inodes", "20")
+    call = fs._call
+
+    def calling(verb, *arguments, **fields):
+        result = call(verb, *arguments, **fields)
+        if verb == step:
+            other.write_bytes(f"{top}/set/{name}", b"late")
+        return result
+
+    monkeypatch.setattr(fs, "_call", calling)
+    pytest.raises(OSError, fs.mv, f"{top}/set", f"{top}/q")
+    assert other.cat(f"{top}/set/{name}") == b"late"

@@ -31,3 +31,8 @@ export function installPythonUsers() {
   const packages = ["fsspec==2026.9.0", "pandas==3.1.2", "pyarrow==27.0.0", "pytest==9.2.0", "s3fs==2026.9.0"];
   return install("python-users", "fsspec, pandas and pytest", packages);
 }
+
+/** For test/python. The version is the least that scripts/package/wheel.ts allows. */
+export function installOldestFsspec() {
+  return install("python-oldest", "the oldest fsspec", ["fsspec==2024.12.0", "pytest==9.2.0"]);
+}

@@ -44,6 +44,11 @@ test.runIf(isRoot)("fsspec's own tests, pandas, pyarrow, forks and kills", { tim
   expect(await pytest(join(root, ".toolchain/python-users"), "-k", "not test_manual")).toMatch(/\d{3} passed, 1 deselected/);
 });
 
+test.runIf(isRoot)("URLs, puts and transactions with the oldest fsspec that the wheel allows", { timeout: timeoutMs }, async () => {
+  const chosen = "(test_urls or test_drafts or block_cache) and not without_its_scheme";
+  expect(await pytest(join(root, ".toolchain/python-oldest"), "-k", chosen)).toMatch(/\d{2} passed/);
+});
+
 test.runIf(isRoot && isLong)("a PyTorch loader reads three epochs, and a checkpoint comes back", { timeout: timeoutMs }, async () => {
   const environment = join(root, ".toolchain/pytorch");
   const packages = ["python=3.13", "pytorch-cpu=2.14.1", "pip", "pytest"];

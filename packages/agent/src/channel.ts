@@ -92,7 +92,10 @@ export class Channel {
   }
 
   /** Returns when the program has it. */
-  async sendMore(head: { readonly part: unknown } | { readonly note: unknown }, payloadBytes: number = 0): Promise<void> {
+  async sendMore(
+    head: { readonly part: unknown } | { readonly note: unknown; readonly isIntent?: true },
+    payloadBytes: number = 0,
+  ): Promise<void> {
     this.#write(head, payloadBytes);
     this.#half = 3 - this.#half;
     const frame = await this.receive();

@@ -8,8 +8,10 @@
 import { dirname } from "node:path/posix";
 import { CfsError } from "@cfs/core";
 import type { FileSystem } from "@cfs/library";
+import { renameToNew } from "@cfs/library/replacements";
 import { unlessCode } from "./call.ts";
 import type { Call, Handlers } from "./call.ts";
+import type { Requests } from "./requests.ts";
 
 export function parentOf(path: Buffer): Buffer {
   return Buffer.from(dirname(path.toString("latin1")), "latin1");
@@ -46,7 +48,15 @@ export async function makeOnce({ fs, channel }: Call, path: Buffer, note: string
   await sync(fs, parentOf(path));
 }
 
-export const nameCalls: Handlers<"mkdir" | "remove" | "rename" | "copy" | "chmod" | "touch"> = {
+async function renameOnce({ path, target, note }: Requests["rename"], { fs, channel }: Call, rename: () => Promise<void>): Promise<void> {
+  if (note === undefined) await channel.sendMore({ note: await inodeAt(fs, path) });
+  if (note === undefined || (await isAt(fs, path, note))) await withParents(fs, target, rename);
+  else if (!(await isAt(fs, target, note)))
+    throw new CfsError("STALE_HANDLE", "another program moved or deleted the file while cfs agent restarted; the rename may have happened");
+  await sync(fs, parentOf(target));
+}
+
+export const nameCalls: Handlers<"mkdir" | "remove" | "rename" | "renameToNew" | "copy" | "chmod" | "touch"> = {
   async mkdir({ path, makesParents, mayExist, note }, call) {
     const { fs } = call;
     if (!mayExist) await makeOnce(call, path, note, () => (makesParents ? withParents(fs, path, () => fs.mkdir(path)) : fs.mkdir(path)));
@@ -65,16 +75,8 @@ export const nameCalls: Handlers<"mkdir" | "remove" | "rename" | "copy" | "chmod
     for (const parent of parents.values()) await sync(fs, parent);
   },
 
-  async rename({ path, target, note }, { fs, channel }) {
-    if (note === undefined) await channel.sendMore({ note: await inodeAt(fs, path) });
-    if (note === undefined || (await isAt(fs, path, note))) await withParents(fs, target, () => fs.rename(path, target));
-    else if (!(await isAt(fs, target, note)))
-      throw new CfsError(
-        "STALE_HANDLE",
-        "another program moved or deleted the file while cfs agent restarted; the rename may have happened",
-      );
-    await sync(fs, parentOf(target));
-  },
+  rename: (request, call) => renameOnce(request, call, () => call.fs.rename(request.path, request.target)),
+  renameToNew: (request, call) => renameOnce(request, call, () => renameToNew(call.fs, request.path, request.target)),
 
   async copy({ path, target }, { fs }) {
     if ((await fs.stat(path)).isDirectory()) await fs.mkdir(target, { recursive: true });

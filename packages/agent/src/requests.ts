@@ -97,6 +97,7 @@ export interface Requests {
   mkdir: AtPath & { readonly makesParents: boolean; readonly mayExist: boolean } & Noted<string>;
   remove: { readonly paths: readonly Buffer[]; readonly kind: string } & Noted<readonly string[]>;
   rename: TwoPaths & Noted<string>;
+  renameToNew: TwoPaths & Noted<string>;
   copy: TwoPaths;
   copyLink: TwoPaths;
   chmod: AtPath & { readonly mode: number };
@@ -150,6 +151,7 @@ const readers: { readonly [Call in keyof Requests]: Reader<Requests[Call]> } = {
   mkdir: record({ path, makesParents: claim, mayExist: claim, note: optional(word) }),
   remove: record({ paths: list(path), kind: matching(/^(?:file|directory|tree)$/, "file, directory or tree"), note: optional(list(word)) }),
   rename: record({ path, target: path, note: optional(word) }),
+  renameToNew: record({ path, target: path, note: optional(word) }),
   copy: record({ path, target: path }),
   copyLink: record({ path, target: path }),
   chmod: record({ path, mode: integer(0, 0xff_ff) }),

@@ -24,7 +24,7 @@ export function vfsCalls(calls: Calls): VfsCalls {
   };
 }
 
-/** For file-keys.ts and streamed-batch.ts. */
+/** For file-keys.ts, replacements.ts and streamed-batch.ts. */
 export const callsOfFileSystems: WeakMap<FileSystem, Calls> = new WeakMap();
 /** For own-servers.ts. */
 export const connectionsOfFileSystems: WeakMap<FileSystem, Connection> = new WeakMap();

@@ -10,7 +10,7 @@ import type { Attributes } from "@cfs/vfs";
 import type { NodeCalls, Path } from "./api.ts";
 import { encoded, modeOf, optionsOf, pathBytes, switchOf, targetBytes } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
-import { hasCode } from "./node-errors.ts";
+import { argumentError, hasCode, pathText } from "./node-errors.ts";
 import { isOrdinary, mustBeDirectory, realNames } from "./path-walk.ts";
 import type { PathWalk, Place } from "./path-walk.ts";
 
@@ -58,11 +58,11 @@ async function link(calls: Calls, walk: PathWalk, source: string, target: string
   walk.hold(await calls.vfs.link(attributes.ino, parent, name, calls.caller));
 }
 
-async function rename({ vfs, caller }: Calls, walk: PathWalk, source: string, target: string): Promise<void> {
+export async function rename({ vfs, caller }: Calls, walk: PathWalk, source: string, target: string, flags: number = 0): Promise<void> {
   const [from, to] = [await walk.place(source), await walk.place(target)];
   if (!isOrdinary(from) || !isOrdinary(to)) throw new CfsError("BUSY", "the root, . and .. cannot be renamed");
   if (from.hasSlash || to.hasSlash) mustBeDirectory(await walk.lookup(from));
-  await vfs.rename(from.parent, from.name, to.parent, to.name, 0, caller);
+  await vfs.rename(from.parent, from.name, to.parent, to.name, flags, caller);
 }
 
 export async function unlink({ vfs, caller }: Calls, walk: PathWalk, place: Place): Promise<void> {
@@ -94,15 +94,25 @@ export function nameCalls(calls: Calls): Pick<NodeCalls, NameCall> {
         const first = await (switchOf("recursive", options.recursive) ? makeWithParents : make)(calls, bytes, mode);
         return typeof first === "string" ? Buffer.from(first, "latin1").toString() : undefined;
       }),
-    mkdtemp: (prefix) =>
-      calls.run(["mkdtemp", `${prefix}XXXXXX`], async () => {
+    mkdtemp: (async (prefix: Path, options?: { encoding?: "buffer" }) => {
+      return calls.run(["mkdtemp", `${pathText(prefix)}XXXXXX`], async () => {
+        const [start, { encoding }] = [prefix.length === 0 ? "" : pathBytes(prefix), optionsOf(options)];
         for (;;) {
-          const path = prefix + randomBytes(6).toString("base64").replaceAll(/\W/g, "0").slice(0, 6);
-          const bytes = pathBytes(path);
-          if ((await unless(["EXISTS"], () => make(calls, bytes, 0o700))) !== null) return path;
+          const bytes = start + randomBytes(6).toString("base64").replaceAll(/\W/g, "0").slice(0, 6);
+          if ((await unless(["EXISTS"], () => make(calls, bytes, 0o700))) !== null) return encoded(bytes, encoding);
+        }
+      });
+    }) as NodeCalls["mkdtemp"],
+    rmdir: (path, options?: { recursive?: boolean }) =>
+      calls.at("rmdir", path, async (walk, bytes) => {
+        try {
+          await removeDirectory(calls, await walk.place(bytes));
+        } catch (reason) {
+          // Node has given up this option.
+          if (!options?.recursive || !hasCode(reason, "NOT_EMPTY")) throw reason;
+          throw argumentError("ERR_INVALID_ARG_VALUE", "recursive", "left out; rm has it", options.recursive);
         }
       }),
-    rmdir: (path) => calls.at("rmdir", path, async (walk, bytes) => removeDirectory(calls, await walk.place(bytes))),
     unlink: (path) => calls.at("unlink", path, async (walk, bytes) => unlink(calls, walk, await walk.place(bytes))),
     rename: ofTwo("rename", rename),
     link: ofTwo("link", link),
