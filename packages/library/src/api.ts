@@ -100,10 +100,29 @@ export interface Dir extends AsyncIterable<Dirent>, AsyncDisposable {
   close(): Promise<void>;
 }
 
+export interface DirOf<Text> extends AsyncIterable<Dirent<Text>>, AsyncDisposable {
+  readonly path: string;
+  read(): Promise<Dirent<Text> | null>;
+  close(): Promise<void>;
+}
+
 export interface ListedFile<Text = string> {
   readonly name: Text;
   /** As from `lstat`. */
   readonly stats: Stats;
+}
+
+export interface OpenDirOptions {
+  readonly recursive?: boolean | undefined;
+  readonly bufferSize?: number | undefined;
+}
+
+export interface RemoveOptions {
+  readonly recursive?: boolean | undefined;
+  readonly force?: boolean | undefined;
+  readonly maxRetries?: number | undefined;
+  /** In milliseconds. Each retry waits so much longer than the one before. */
+  readonly retryDelay?: number | undefined;
 }
 
 export interface ReadFileOptions extends Abortable {
@@ -271,6 +290,7 @@ export interface NodeCalls {
   lstat(path: Path, options?: { readonly bigint?: false }): Promise<Stats>;
   lstat(path: Path, options: { readonly bigint: true }): Promise<Stats<bigint>>;
   statfs(path: Path): Promise<StatFs>;
+  statfs(path: Path, options: { readonly bigint: true }): Promise<{ readonly [Field in keyof StatFs]: bigint }>;
   access(path: Path, mode?: number): Promise<void>;
   chmod(path: Path, mode: Mode): Promise<void>;
   chown(path: Path, uid: number, gid: number): Promise<void>;
@@ -280,9 +300,12 @@ export interface NodeCalls {
 
   mkdir(path: Path, options?: Mode | { readonly recursive?: boolean; readonly mode?: Mode }): Promise<string | undefined>;
   mkdtemp(prefix: string): Promise<string>;
+  mkdtemp(prefix: Path, options?: AsText): Promise<string>;
+  mkdtemp(prefix: Path, options: AsBytes): Promise<Buffer>;
   rmdir(path: Path): Promise<void>;
   unlink(path: Path): Promise<void>;
   rm(path: Path, options?: { readonly recursive?: boolean; readonly force?: boolean }): Promise<void>;
+  rm(path: Path, options: RemoveOptions): Promise<void>;
   rename(source: Path, target: Path): Promise<void>;
   link(source: Path, target: Path): Promise<void>;
   symlink(target: Path, path: Path): Promise<void>;
@@ -299,6 +322,8 @@ export interface NodeCalls {
     options?: BufferEncoding | (AsText & { readonly withFileTypes?: false; readonly recursive?: boolean }),
   ): Promise<string[]>;
   opendir(path: Path): Promise<Dir>;
+  opendir(path: Path, options: "buffer" | (AsBytes & OpenDirOptions)): Promise<DirOf<Buffer>>;
+  opendir(path: Path, options?: BufferEncoding | (AsText & OpenDirOptions)): Promise<Dir>;
 }
 
 export interface FileSystem extends NodeCalls, AsyncDisposable {

@@ -2,10 +2,13 @@
 import { unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { AttributeChange, Attributes, FileSystemStatistics } from "@cfs/vfs";
-import type { NodeCalls, Path, StatFs } from "./api.ts";
+import type { Abortable, NodeCalls, Path, StatFs } from "./api.ts";
 import { integerOf, modeOf, ownerChange, timesChange } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
+import { checkAborted } from "./node-errors.ts";
 import { statsAs } from "./stats.ts";
+
+type StatOptions = Abortable & { readonly bigint?: boolean; readonly throwIfNoEntry?: boolean };
 
 const capabilityName = "security.capability";
 
@@ -36,17 +39,27 @@ type AttributeCall = "stat" | "lstat" | "statfs" | "access" | "chmod" | "chown" 
 export function attributeCalls(calls: Calls): Pick<NodeCalls, AttributeCall> {
   const { vfs, caller } = calls;
   const stat = (syscall: string, follows: boolean): NodeCalls["stat"] =>
-    ((path: Path, options?: { bigint?: boolean }) =>
-      calls.at(syscall, path, async (walk, bytes) =>
-        statsAs(await exactAttributes(calls, (await walk.find(bytes, follows)).attributes), options),
-      )) as NodeCalls["stat"];
+    ((path: Path, options?: StatOptions) =>
+      calls.at(syscall, path, (walk, bytes) => {
+        checkAborted(options?.signal);
+        const look = async (): Promise<object> =>
+          statsAs(await exactAttributes(calls, (await walk.find(bytes, follows)).attributes), options);
+        return options?.throwIfNoEntry === false
+          ? unless(["NOT_FOUND", "NOT_DIRECTORY"], look).then((stats) => stats ?? undefined)
+          : look();
+      })) as NodeCalls["stat"];
   const change = (syscall: string, path: Path, follows: boolean, wanted: AttributeChange): Promise<void> =>
     calls.at(syscall, path, async (walk, bytes) => changeAttributes(calls, (await walk.find(bytes, follows)).attributes.ino, wanted));
   return {
     stat: stat("stat", true),
     lstat: stat("lstat", false),
-    statfs: (path) =>
-      calls.at("statfs", path, async (walk, bytes) => statFsOf(await vfs.statistics((await walk.find(bytes)).attributes.ino))),
+    statfs: ((path: Path, options?: { bigint?: boolean }) =>
+      calls.at("statfs", path, async (walk, bytes) => {
+        const counts = statFsOf(await vfs.statistics((await walk.find(bytes)).attributes.ino));
+        return options?.bigint === true
+          ? Object.fromEntries(Object.entries(counts).map(([name, count]: [string, number]) => [name, BigInt(count)]))
+          : counts;
+      })) as NodeCalls["statfs"],
     access: (path, mode) =>
       calls.at("access", path, async (walk, bytes) =>
         vfs.access((await walk.find(bytes)).attributes.ino, integerOf("mode", mode ?? 0, 0, 7), caller),

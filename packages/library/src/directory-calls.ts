@@ -6,15 +6,17 @@
  */
 import { constants } from "node:fs";
 import { join } from "node:path/posix";
+import { setTimeout as delay } from "node:timers/promises";
+import { callbackify } from "node:util";
 import { CfsError, inParallel, unless } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { DirectoryEntry } from "@cfs/vfs";
-import type { Dir, Dirent, FileSystem, ListedFile, Path } from "./api.ts";
-import { encoded, optionsOf, pathBytes, switchOf } from "./arguments.ts";
+import type { Dirent, DirOf, FileSystem, ListedFile, Path, RemoveOptions } from "./api.ts";
+import { encoded, integerOf, optionsOf, pathBytes, switchOf } from "./arguments.ts";
 import type { Calls } from "./calls.ts";
 import { removeDirectory, unlink } from "./name-calls.ts";
-import { hasCode, pathText } from "./node-errors.ts";
-import { openFile } from "./open-file.ts";
+import { argumentError, hasCode, pathText } from "./node-errors.ts";
+import { openFile, openFound } from "./open-file.ts";
 import type { OpenFile } from "./open-file.ts";
 import { mustBeDirectory, placeIn } from "./path-walk.ts";
 import type { Place } from "./path-walk.ts";
@@ -24,7 +26,10 @@ interface ListOptions {
   readonly encoding?: BufferEncoding | "buffer";
   readonly withFileTypes?: boolean;
   readonly recursive?: boolean;
+  readonly bufferSize?: number;
 }
+
+type AnyDirent = Dirent<string | Buffer>;
 
 const pageLength = 1000;
 const lookupsAtOnce = 32;
@@ -64,8 +69,8 @@ function readdir(calls: Calls, path: Path, { encoding, withFileTypes, recursive 
       const parentPath = below === "" ? pathText(path) : join(pathText(path), Buffer.from(below, "latin1").toString());
       for (const { name, kind } of (await entriesOf(calls, ino)).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
         const relative = below === "" ? name : `${below}/${name}`;
-        results.push(withFileTypes === true ? direntOf(kind, encoded(name, encoding), parentPath) : encoded(relative, encoding));
-        const child = recursive === true && kind === "directory" ? await walk.peek(placeIn(ino, name)) : null;
+        results.push(withFileTypes ? direntOf(kind, encoded(name, encoding), parentPath) : encoded(relative, encoding));
+        const child = recursive && kind === "directory" ? await walk.peek(placeIn(ino, name)) : null;
         if (child?.kind === "directory") directories.push({ ino: child.ino, below: relative });
       }
     }
@@ -77,14 +82,42 @@ function openDirectory(calls: Calls, path: Path): Promise<OpenFile> {
   return calls.run(["opendir", path], () => openFile(calls, pathBytes(path), constants.O_DIRECTORY));
 }
 
-async function opendir(calls: Calls, path: Path): Promise<Dir> {
+/** What others remove or replace meanwhile has no entries. */
+function openChild(calls: Calls, { ino }: OpenFile, name: Name): Promise<OpenFile | null> {
+  return calls.walk((walk) =>
+    unless(["NOT_FOUND", "NOT_DIRECTORY"], async () =>
+      openFound(calls, walk, await walk.lookup(placeIn(ino, name)), constants.O_DIRECTORY),
+    ),
+  );
+}
+
+async function* direntsOf(calls: Calls, directory: OpenFile, text: string, options: ListOptions): AsyncGenerator<AnyDirent, undefined> {
+  for await (const page of pagesOf(calls, directory.handle, false)) {
+    for (const { kind, name } of page) {
+      yield direntOf(kind, encoded(name, options.encoding), text);
+      const child = options.recursive && kind === "directory" ? await openChild(calls, directory, name) : null;
+      if (child === null) continue;
+      try {
+        yield* direntsOf(calls, child, join(text, Buffer.from(name, "latin1").toString()), options);
+      } finally {
+        if (!calls.ending.aborted) await child.close();
+      }
+    }
+  }
+}
+
+/** `Dir` of Node also takes a callback. */
+function withCallback<Result>(call: () => Promise<Result>): () => Promise<Result> {
+  return ((done?: () => void) => (done === undefined ? call() : callbackify(call)(done))) as () => Promise<Result>;
+}
+
+async function opendir(calls: Calls, path: Path, options: ListOptions): Promise<DirOf<string | Buffer>> {
+  // The size of a page is no matter of the caller.
+  integerOf("bufferSize", options.bufferSize ?? 1, 1, 2 ** 32 - 1);
   const [directory, text] = [await openDirectory(calls, path), pathText(path)];
-  const entries = (async function* (): AsyncGenerator<Dirent, undefined> {
-    for await (const page of pagesOf(calls, directory.handle, false))
-      for (const { kind, name } of page) yield direntOf(kind, Buffer.from(name, "latin1").toString(), text);
-  })();
+  const entries = direntsOf(calls, directory, text, options);
   let isClosed = false;
-  const read = async (): Promise<Dirent | null> => {
+  const read = async (): Promise<AnyDirent | null> => {
     if (isClosed) throw Object.assign(new Error("Directory handle was closed"), { code: "ERR_DIR_CLOSED" });
     return (await calls.run(["readdir", path], () => entries.next())).value ?? null;
   };
@@ -96,8 +129,8 @@ async function opendir(calls: Calls, path: Path): Promise<Dir> {
   };
   return {
     path: text,
-    read,
-    close,
+    read: withCallback(read),
+    close: withCallback(close),
     [Symbol.asyncDispose]: close,
     async *[Symbol.asyncIterator]() {
       try {
@@ -115,7 +148,8 @@ export async function* list(
   path: Path | undefined,
   options?: ListOptions,
 ): AsyncGenerator<ListedFile<string | Buffer>> {
-  const { encoding } = optionsOf(options);
+  const { encoding, recursive } = optionsOf(options);
+  if (recursive) throw argumentError("ERR_INVALID_ARG_VALUE", "recursive", "left out; readdir and opendir have it", recursive);
   const directory = await open();
   const pages = pagesOf(calls, directory.handle, true);
   const nextPage = async (): Promise<ListedFile<string | Buffer>[] | null> => {
@@ -151,26 +185,32 @@ async function removeTree(calls: Calls, place: Place): Promise<void> {
   );
 }
 
+async function remove(calls: Calls, path: Path, options: RemoveOptions): Promise<void> {
+  const [isRecursive, isForced] = [switchOf("recursive", options.recursive), switchOf("force", options.force)];
+  const [retriesMax, delayMs] = [integerOf("maxRetries", options.maxRetries ?? 0), integerOf("retryDelay", options.retryDelay ?? 100)];
+  for (let count = 1; ; count++) {
+    try {
+      return await calls.walk(async (walk) => {
+        const place = await walk.place(pathBytes(path));
+        const { kind, ino } = await walk.lookup(place);
+        if (ino < 0) throw new CfsError("READ_ONLY", "a snapshot cannot be changed");
+        if (kind !== "directory" || isRecursive) return removeTree(calls, place);
+        const fields = { code: "ERR_FS_EISDIR", errno: 21, syscall: "rm", path: pathText(path) };
+        throw Object.assign(new Error(`Path is a directory: rm returned EISDIR (is a directory) ${fields.path}`), fields);
+      });
+    } catch (reason) {
+      if (isForced && hasCode(reason, "NOT_FOUND")) return;
+      if (!isRecursive || count > retriesMax || !hasCode(reason, "NOT_EMPTY", "BUSY", "NOT_PERMITTED")) throw reason;
+    }
+    await delay(Math.min(count * delayMs, 2 ** 31 - 1), undefined, { signal: calls.ending });
+  }
+}
+
 export function directoryCalls(calls: Calls): Pick<FileSystem, "readdir" | "opendir" | "list" | "rm"> {
   return {
     readdir: (async (path: Path, options?: ListOptions) => readdir(calls, path, optionsOf(options))) as FileSystem["readdir"],
-    opendir: (path) => opendir(calls, path),
+    opendir: (async (path: Path, options?: ListOptions) => opendir(calls, path, optionsOf(options))) as FileSystem["opendir"],
     list: ((path: Path, options?: ListOptions) => list(calls, () => openDirectory(calls, path), path, options)) as FileSystem["list"],
-    rm: (path, options) =>
-      calls.run(["rm", path], async () => {
-        const [isRecursive, isForced] = [switchOf("recursive", options?.recursive), switchOf("force", options?.force)];
-        try {
-          await calls.walk(async (walk) => {
-            const place = await walk.place(pathBytes(path));
-            const { kind, ino } = await walk.lookup(place);
-            if (ino < 0) throw new CfsError("READ_ONLY", "a snapshot cannot be changed");
-            if (kind !== "directory" || isRecursive) return removeTree(calls, place);
-            const fields = { code: "ERR_FS_EISDIR", errno: 21, syscall: "rm", path: pathText(path) };
-            throw Object.assign(new Error(`Path is a directory: rm returned EISDIR (is a directory) ${fields.path}`), fields);
-          });
-        } catch (reason) {
-          if (!isForced || !hasCode(reason, "NOT_FOUND")) throw reason;
-        }
-      }),
+    rm: (path, options) => calls.run(["rm", path], () => remove(calls, path, options ?? {})),
   };
 }

@@ -2,7 +2,7 @@
 import { constants } from "node:fs";
 import type { WriteFileOptions } from "./api.ts";
 import { viewOf } from "./arguments.ts";
-import { checkAborted } from "./node-errors.ts";
+import { argumentError, checkAborted } from "./node-errors.ts";
 import { bufferFor } from "./open-file.ts";
 import type { OpenFile } from "./open-file.ts";
 
@@ -32,10 +32,12 @@ export class FileCursor {
     return count;
   }
 
-  async readRest({ encoding, signal }: WriteFileOptions): Promise<Buffer | string> {
+  async readRest({ encoding, signal, buffer: given }: WriteFileOptions & { readonly buffer?: unknown }): Promise<Buffer | string> {
     checkAborted(signal);
-    const buffer = bufferFor(Math.max(0, (await this.#file.attributes()).sizeBytes - this.#position));
-    const bytes = buffer.subarray(0, await this.read(buffer, null, signal));
+    const sizeBytes = Math.max(0, (await this.#file.attributes()).sizeBytes - this.#position);
+    const buffer = given === undefined ? bufferFor(sizeBytes) : viewOf(typeof given === "function" ? given(sizeBytes) : given);
+    if (buffer.length < sizeBytes) throw argumentError("ERR_INVALID_ARG_VALUE", "buffer", `${sizeBytes} bytes or longer`, buffer.length);
+    const bytes = buffer.subarray(0, await this.read(buffer.subarray(0, sizeBytes), null, signal));
     return encoding ? bytes.toString(encoding) : bytes;
   }
 

@@ -6,18 +6,19 @@
  */
 import { CfsError } from "@cfs/core";
 import type { AttributeChange } from "@cfs/vfs";
-import type { BufferRange, FileHandle, WriteFileOptions } from "./api.ts";
+import type { Abortable, BufferRange, FileHandle, WriteFileOptions } from "./api.ts";
 import { chunksOf, lengthOf, modeOf, optionsOf, ownerChange, positionOf, timesChange, viewOf } from "./arguments.ts";
 import { changeAttributes } from "./attribute-calls.ts";
 import type { Calls } from "./calls.ts";
 import { FileCursor } from "./file-cursor.ts";
+import { checkAborted } from "./node-errors.ts";
 import type { OpenFile } from "./open-file.ts";
 import { statsAs } from "./stats.ts";
 import { readStream, writeStream } from "./streams.ts";
 
 const defaultReadBytes = 16_384;
 
-/** For file-keys.ts. */
+/** For file-keys.ts and replacements.ts. */
 export const filesOfHandles: WeakMap<FileHandle, OpenFile> = new WeakMap();
 
 class HandleQueue {
@@ -96,8 +97,11 @@ export function fileHandleOf(calls: Calls, file: OpenFile): FileHandle {
     appendFile: writeFile,
     createReadStream: (options) => readStream("", () => Promise.resolve(handle), options),
     createWriteStream: (options) => writeStream("", () => Promise.resolve(handle), options),
-    stat: ((options?: { bigint?: boolean }) =>
-      queue.run("fstat", async () => statsAs(await file.attributes(true), options))) as FileHandle["stat"],
+    stat: ((options?: Abortable & { bigint?: boolean }) =>
+      queue.run("fstat", async () => {
+        checkAborted(options?.signal);
+        return statsAs(await file.attributes(true), options);
+      })) as FileHandle["stat"],
     truncate: (length) => queue.run("ftruncate", () => file.truncate(lengthOf(length))),
     chmod: (mode) => change("fchmod", () => ({ mode: modeOf(mode) })),
     chown: (uid, gid) => change("fchown", () => ownerChange(uid, gid)),

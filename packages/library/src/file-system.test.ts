@@ -3,9 +3,10 @@ import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { errnoByCode } from "@cfs/core";
+import { promisify } from "node:util";
+import { CfsError, errnoByCode } from "@cfs/core";
 import { MemoryServer } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { FileError, Outcome } from "./api.ts";
 import { connect } from "./index.ts";
 import { MemoryBed } from "./testing/memory-bed.ts";
@@ -148,4 +149,42 @@ test("a URL is no path, but a link may hold one", async () => {
   expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => "ERR_INVALID_ARG_VALUE"));
   await fs.symlink(url, "/link");
   expect(await fs.readdir("/")).toEqual(["link"]);
+});
+
+test("opendir has the options and the callbacks of node:fs", async () => {
+  await using bed = new MemoryBed();
+  const { fs } = bed;
+  await fs.mkdir("/top/ü/deep", { recursive: true });
+  await fs.symlink("/top", "/top/ü/link");
+  const all = await Array.fromAsync(await fs.opendir("/top", { recursive: true }), ({ parentPath, name }) => `${parentPath} ${name}`);
+  expect(all.sort()).toEqual(["/top ü", "/top/ü deep", "/top/ü link"]);
+  expect(await Array.fromAsync(await fs.opendir("/top", "buffer"))).toMatchObject([{ name: Buffer.from("ü") }]);
+  await using directory = await fs.opendir("/top", { encoding: "hex", recursive: true });
+  expect(await promisify(directory.read.bind(directory))()).toMatchObject({ name: "c3bc" });
+  expect(await directory.read()).toMatchObject({ parentPath: "/top/ü" });
+  expect(await codeOf(fs.opendir("/top", { bufferSize: 0 }))).toBe("ERR_OUT_OF_RANGE");
+});
+
+test("each other option of node:fs has its effect, or is refused", async () => {
+  await using bed = new MemoryBed();
+  const { fs } = bed;
+  const made = await fs.mkdtemp(Uint8Array.of(0x2f, 0xff), "buffer");
+  expect(await fs.readdir("/", "buffer")).toEqual([Buffer.concat([Buffer.of(0xff), made.subarray(2)])]);
+  expect((await fs.statfs("/", { bigint: true })).bsize).toBeTypeOf("bigint");
+  await fs.mkdir("/a/b", { recursive: true });
+  expect(await fs.readdir("/", { recursive: 1 as never })).toContain("a/b");
+  const refused = [Reflect.apply(fs.rmdir, fs, ["/a", { recursive: true }]), Array.fromAsync(fs.list("/", { recursive: true } as never))];
+  expect(await Promise.all(refused.map(codeOf))).toEqual(refused.map(() => "ERR_INVALID_ARG_VALUE"));
+  expect(() => fs.createWriteStream("/file", { fd: 1 } as never)).toThrow('"fd" must be left out');
+
+  expect(await fs.stat("/none", { throwIfNoEntry: false } as never)).toBeUndefined();
+  expect(await codeOf(fs.stat("/a", { signal: AbortSignal.abort() } as never))).toBe("ABORT_ERR");
+  await fs.writeFile("/file", "abc");
+  const own = Buffer.alloc(4, ".");
+  expect([String(await fs.readFile("/file", { buffer: own } as never)), String(own)]).toEqual(["abc", "abc."]);
+  expect(await codeOf(fs.readFile("/file", { buffer: () => own.subarray(2) } as never))).toBe("ERR_INVALID_ARG_VALUE");
+
+  vi.spyOn(bed.vfs, "removeDirectory").mockRejectedValueOnce(new CfsError("BUSY", "in use"));
+  await fs.rm("/a", { recursive: true, maxRetries: 1, retryDelay: 0 });
+  expect(await codeOf(fs.stat("/a"))).toBe("ENOENT");
 });

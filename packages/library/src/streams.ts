@@ -4,6 +4,7 @@ import type { ReadStream, WriteStream } from "node:fs";
 import { callbackify } from "node:util";
 import type { FileHandle, Position, ReadStreamOptions, WriteStreamOptions } from "./api.ts";
 import { optionsOf } from "./arguments.ts";
+import { argumentError } from "./node-errors.ts";
 
 type Open = (flags: string, mode: number) => Promise<FileHandle>;
 type Range = [buffer: Buffer, offset: number, length: number, position: Position];
@@ -41,10 +42,19 @@ function systemCalls(open: Open): object {
   };
 }
 
+/** With these two, Node would use another file than that of the path. */
+function streamOptionsOf(given: object | string | undefined): object {
+  const options = optionsOf<{ fd?: unknown; fs?: unknown }>(given);
+  for (const name of ["fd", "fs"] as const)
+    if ((options[name] ?? null) !== null)
+      throw argumentError("ERR_INVALID_ARG_VALUE", name, "left out; a handle has streams of its own", options[name]);
+  return options;
+}
+
 export function readStream(path: string, open: Open, options?: ReadStreamOptions): ReadStream {
-  return createReadStream(path, { highWaterMark: 4 << 20, ...optionsOf<object>(options), fd: undefined, fs: systemCalls(open) as never });
+  return createReadStream(path, { highWaterMark: 4 << 20, ...streamOptionsOf(options), fd: undefined, fs: systemCalls(open) as never });
 }
 
 export function writeStream(path: string, open: Open, options?: WriteStreamOptions): WriteStream {
-  return createWriteStream(path, { highWaterMark: 1 << 20, ...optionsOf<object>(options), fd: undefined, fs: systemCalls(open) as never });
+  return createWriteStream(path, { highWaterMark: 1 << 20, ...streamOptionsOf(options), fd: undefined, fs: systemCalls(open) as never });
 }
