@@ -83,6 +83,35 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     await expect(publish("/k8s/a", "a", {}, { readonly: true })).rejects.toMatchObject({ code: status.ALREADY_EXISTS });
   });
 
+  test.each([
+    ["SINGLE_NODE_SINGLE_WRITER", false],
+    ["SINGLE_NODE_WRITER", false],
+    ["SINGLE_NODE_READER_ONLY", false],
+    ["SINGLE_NODE_MULTI_WRITER", true],
+    ["MULTI_NODE_READER_ONLY", true],
+    ["MULTI_NODE_SINGLE_WRITER", true],
+    ["MULTI_NODE_MULTI_WRITER", true],
+  ])("answers a second publish as the table of CSI says: %s", async (own, allowsMany) => {
+    const codeOf = (name: string, mode: string, mount: object = {}): Promise<status> =>
+      publish("/k8s/b", name, {}, { volumeCapability: { mount, accessMode: { mode } } }).then(
+        () => status.OK,
+        ({ code }: { code: status }) => code,
+      );
+    const atSecondPath = allowsMany ? status.OK : status.FAILED_PRECONDITION;
+    const racing = await Promise.all([codeOf("one", own), codeOf("two", own)]);
+    expect(racing.toSorted((a, b) => a - b)).toEqual([status.OK, atSecondPath]);
+    await Promise.all(["one", "two"].map((name) => unpublish("/k8s/b", name)));
+
+    expect([await codeOf("one", own), await codeOf("one", own)]).toEqual([status.OK, status.OK]);
+    const otherMode = own === "MULTI_NODE_MULTI_WRITER" ? "SINGLE_NODE_MULTI_WRITER" : "MULTI_NODE_MULTI_WRITER";
+    expect(await codeOf("one", otherMode)).toBe(status.ALREADY_EXISTS);
+    expect(await codeOf("one", own, { mountFlags: ["noexec"] })).toBe(status.ALREADY_EXISTS);
+    if (!own.endsWith("READER_ONLY")) expect(await codeOf("one", own, { volumeMountGroup: "7" })).toBe(status.ALREADY_EXISTS);
+    expect([await codeOf("two", own), await codeOf("three", otherMode)]).toEqual([atSecondPath, atSecondPath]);
+    expect(await codeOf("four", "SINGLE_NODE_SINGLE_WRITER")).toBe(status.FAILED_PRECONDITION);
+    await Promise.all(["one", "two", "three"].map((name) => unpublish("/k8s/b", name)));
+  });
+
   test("refuses links, unknown options and wrong targets", async () => {
     await symlink("../b", at("a/link"));
     await symlink("..", at("a/up"));

@@ -11,7 +11,7 @@ import { Cluster, programArguments, run, whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TestController } from "./src/controller-bed.ts";
 
-const release = "v5.4.0";
+const release = "v5.7.0";
 const folder = join(import.meta.dirname, "../../.toolchain", `csi-sanity-${release}`);
 const program = join(folder, "csi-sanity");
 const buildTimeoutMs = 600_000;

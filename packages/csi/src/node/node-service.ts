@@ -19,6 +19,8 @@ import type { LoopName } from "./loop-names.ts";
 import type { NodeMounts } from "./node-mounts.ts";
 import { OwnMarks } from "./own-marks.ts";
 import { publishOptions } from "./publish-options.ts";
+import { allowsManyTargets, TargetTerms } from "./target-terms.ts";
+import type { Terms } from "./target-terms.ts";
 import type { Published, Targets } from "./targets.ts";
 
 const capabilities: readonly csi.NodeRpcType[] = [
@@ -67,6 +69,7 @@ function usageOf({ blockSizeBytes, blocks, blocksFree, blocksAvailable, files, f
 export class NodeVolumes {
   readonly #mounts: NodeMounts;
   readonly #targets: Targets;
+  readonly #terms: TargetTerms;
   readonly #loops: LoopDevices;
   readonly #marks: OwnMarks;
   readonly #sweeps: Periodic;
@@ -78,6 +81,7 @@ export class NodeVolumes {
 
   constructor(mounts: NodeMounts, targets: Targets, nodeId: string, stateFolder: string, logger: Logger) {
     [this.#mounts, this.#targets] = [mounts, targets];
+    this.#terms = new TargetTerms(stateFolder);
     this.#loops = new LoopDevices({ mounts, targets, logger }, stateFolder);
     const ask = (args: object, signal = this.#closing.signal): Promise<unknown> => this.#ask("directoryMark", args, publishMs, signal);
     this.#marks = new OwnMarks({ ask, targets, logger }, nodeId, stateFolder);
@@ -115,7 +119,7 @@ export class NodeVolumes {
 
   async #publish(request: csi.NodePublishVolumeRequest, signal: AbortSignal): Promise<void> {
     required(request.volumeId, "volume id");
-    const [target, { kind, flags, gid, access }] = [this.#targets.resolve(request.targetPath), publishOptions(request)];
+    const [target, { kind, flags, gid, access, mode }] = [this.#targets.resolve(request.targetPath), publishOptions(request)];
     const id = parseVolumeId(request.volumeId);
     if (id.kind !== kind)
       throw refusal(
@@ -125,11 +129,14 @@ export class NodeVolumes {
       );
     if (target === null) throw refusal("BUSY", `the parent of ${quoted(request.targetPath)} does not exist`, "the caller must make it");
     const found = this.#targets.at(target);
-    if (found !== null && this.#mounts.serves(found.device) && (found.loop === null || isAttached(found.loop))) {
-      if (idOf(found) === request.volumeId && found.flags.join() === flags.join()) return;
-      throw refusal("EXISTS", `${quoted(target)} shows ${quoted(idOf(found))} as ${found.flags.join() || "rw"}`, "unpublish that first");
+    const [{ path }, terms] = [id, { mode, gid }];
+    if (found !== null && this.#isUsable(found)) {
+      const old = this.#terms.of(target) ?? terms;
+      if (idOf(found) === request.volumeId && found.flags.join() === flags.join() && old.mode === mode && old.gid === gid) return;
+      const how = [found.flags.join() || "rw", old.mode, ...(old.gid === null ? [] : [`group ${old.gid}`])].join(", ");
+      throw refusal("EXISTS", `${quoted(target)} shows ${quoted(idOf(found))} as ${how}`, "unpublish that first");
     }
-    const { path } = id;
+    this.#mustAllowAnother(path, target, terms);
     const device = await this.#mounts.ensure();
     if (kind === "directory") await this.#ask("directoryPrepare", { path, gid }, publishMs, signal);
     else await this.#checkImage(path, signal);
@@ -139,7 +146,10 @@ export class NodeVolumes {
         // The kubelet may have given up the pod meanwhile.
         signal.throwIfAborted();
         if (this.#mounts.current !== device) throw refusal("UNREACHABLE", "the mount of this node has just ended", "try again");
+        // Two calls can have passed the first check together.
+        this.#mustAllowAnother(path, target, terms);
         this.#mounts.need(true);
+        this.#terms.note(target, terms);
         this.#targets.bind(fd, target, { path, loop, device, flags });
       } finally {
         closeSync(fd);
@@ -154,6 +164,20 @@ export class NodeVolumes {
     await (kind === "directory" && access === "exclusive" ? this.#marks.provide(path, signal, open) : open());
   }
 
+  #isUsable({ device, loop }: Published): boolean {
+    return this.#mounts.serves(device) && (loop === null || isAttached(loop));
+  }
+
+  #mustAllowAnother(path: string, target: string, terms: Terms): void {
+    for (const [other, published] of this.#targets.of(path)) {
+      const old = other !== target && this.#isUsable(published) ? this.#terms.of(other) : null;
+      const single = old === null ? undefined : [old, terms].find((one) => !allowsManyTargets(one));
+      if (single === undefined) continue;
+      const text = `${quoted(path)} is published at ${quoted(other)}, and the access mode ${single.mode} allows one target`;
+      throw refusal("BUSY", text, "unpublish that first, or use ReadWriteOnce or ReadWriteMany");
+    }
+  }
+
   /** Returns its size. */
   async #checkImage(path: string, signal: AbortSignal): Promise<number> {
     const { sizeBytes } = await this.#ask<ImageSpace>("imageSpace", { path }, publishMs, signal);
@@ -164,8 +188,11 @@ export class NodeVolumes {
   async unpublish({ volumeId, targetPath }: csi.NodeUnpublishVolumeRequest): Promise<void> {
     required(volumeId, "volume id");
     const target = this.#targets.resolve(targetPath);
-    if (target !== null) await this.#targets.remove(target);
-    if (target !== null) this.#lastUsage.delete(target);
+    if (target !== null) {
+      await this.#targets.remove(target);
+      this.#terms.forget(target);
+      this.#lastUsage.delete(target);
+    }
     await this.#sweep();
   }
 

@@ -12,6 +12,8 @@ export interface PublishOptions {
   readonly gid: number | null;
   /** Kubernetes can move a volume while the old node still writes. A lock or a mark stops it. */
   readonly access: LoopAccess;
+  /** The access mode of CSI. */
+  readonly mode: string;
 }
 
 /** The others of mount(8), such as noatime and sync, hold for all volumes of a node or for none. */
@@ -30,9 +32,10 @@ const gidMax = 0xffff_fffe;
 
 export function publishOptions({ volumeCapability, readonly }: NodePublishVolumeRequest): PublishOptions {
   const capability = required(volumeCapability, "volume capability");
-  const isReadOnly = readonly || capability.accessMode?.mode.endsWith("_READER_ONLY") === true;
-  const access = isReadOnly ? "read" : capability.accessMode?.mode === "MULTI_NODE_MULTI_WRITER" ? "shared" : "exclusive";
-  if (capability.block !== null) return { kind: "block", flags: isReadOnly ? ["ro"] : [], gid: null, access };
+  const mode = capability.accessMode?.mode ?? "UNKNOWN";
+  const isReadOnly = readonly || mode.endsWith("_READER_ONLY");
+  const access = isReadOnly ? "read" : mode === "MULTI_NODE_MULTI_WRITER" ? "shared" : "exclusive";
+  if (capability.block !== null) return { kind: "block", flags: isReadOnly ? ["ro"] : [], gid: null, access, mode };
   const { mountFlags, volumeMountGroup: group } = required(capability.mount, "access type");
   const flags = new Set<BindFlag>(["nosuid", "nodev"]);
   for (const word of mountFlags.flatMap((words) => words.split(","))) {
@@ -47,6 +50,7 @@ export function publishOptions({ volumeCapability, readonly }: NodePublishVolume
   return {
     kind: "directory",
     access,
+    mode,
     flags: bindFlags.filter((flag) => flags.has(flag)),
     gid: group === "" || flags.has("ro") ? null : Number(group),
   };

@@ -2,7 +2,7 @@
  * The places at which volumes are published: bind mounts of directories of the node's mount, or of
  * the nodes of its loop devices.
  *
- * The kernel's table is the only record. It is read at the start, and then only for a mount that
+ * The kernel's table says what is mounted. It is read at the start, and then only for a mount that
  * this process has not made. Invariant: nothing here sends a request to a mount.
  */
 import { lstatSync, mkdirSync, readFileSync, realpathSync, rmdirSync, unlinkSync, writeFileSync } from "node:fs";
@@ -62,6 +62,11 @@ export class Targets {
   some(isWanted: (published: Published) => boolean): boolean {
     for (const published of this.#byTarget.values()) if (isWanted(published)) return true;
     return false;
+  }
+
+  /** The targets at which a directory or an image is mounted now. */
+  of(path: string): [target: string, published: Published][] {
+    return [...this.#byTarget].filter(([target, published]) => published.path === path && deviceMountedAt(target) !== null);
   }
 
   /** The path as the kernel names it. Null if its parent does not exist. */
