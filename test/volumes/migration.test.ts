@@ -53,6 +53,8 @@ test.skipIf(!hasQemu)(
     expect(await one.volume("list")).toContain("vm (moving to two)");
     expect(await metrics()).toContain('cfs_nbd_volume_role{volume="db",role="target"} 1');
     await first.beginMigration(second);
+    await first.expectMigration("completed");
+    await first.ask("quit");
     await second.expectRunning();
     expect(await one.volume("migrate", "db", "--to", "two", "--finish")).toBe("two has the right to write to volume db");
     expect(await metrics()).toMatch(/role="writer"} 1.*cfs_nbd_hand_overs_total{result="done"} 1/s);
@@ -70,6 +72,41 @@ test.skipIf(!hasQemu)(
     await expect.poll(() => second.output, patience).toMatch(/[WE]/);
     await third.expectRunning();
     expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null, isWriterConnected: true });
+
+    // libvirt resumes the source if the reply of the target is lost. Here the source writes first.
+    await using fourth = await RingGuest.start(two, drive(two, await migrate(two, "two")), ...incoming, "-S");
+    await third.beginMigration(fourth);
+    await fourth.expectMigration("completed");
+    await third.expectMigration("completed");
+    await third.ask("cont");
+    await third.expectRunning();
+    await fourth.ask("cont");
+    await expect.poll(() => fourth.output, patience).toMatch(/[WE]/);
+    await third.expectRunning();
+    expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null });
+  },
+);
+
+test.each(["SIGTERM", "SIGKILL"] as const)(
+  "a source gets its disk back, with all writes, when its gateway restarts: %s",
+  async (signal) => {
+    await using site = await Site.open("file");
+    await site.start();
+    const name = await site.attached("db", MiB);
+    await using source = await TestClient.open(site.port, name);
+    await using _target = await TestClient.open(site.port, await migrate(site, "next"));
+    expect(await source.request(command.write, 0, block(1))).toBe(0);
+    await site.stop(signal);
+    await site.start();
+    {
+      await using again = await TestClient.open(site.port, name);
+      expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration: null });
+      expect(await again.request(command.write, 8192, block(2))).toBe(0);
+      await site.stop("SIGKILL");
+    }
+    await site.start();
+    await using last = await TestClient.open(site.port, name);
+    expect([(await last.read(0, 1))[0], (await last.read(8192, 1))[0]]).toEqual([1, 2]);
   },
 );
 

@@ -33,11 +33,15 @@ export interface ExportInfo {
 /** What one connection has. Its size follows the volume. */
 export interface OpenExport extends ExportInfo {
   readonly disk: Disk;
+  /** An import checks by a flush of its own that its gateway has kept all writes. */
+  readonly mayLoseWrites: boolean;
   resize(sizeBytes: number): Promise<void>;
   /** Ends all connections that share the disk, because it is useless. */
   abandon(reason: CfsError): void;
-  /** Call this once, when no request is under way. */
-  close(): Promise<void>;
+  /** The connection ends, so requests that wait for the source of a migration fail. */
+  interrupt(): void;
+  /** Call this once, when no request is under way. `isCutOff`: the client did not want to leave. */
+  close(isCutOff?: boolean): Promise<void>;
 }
 
 export interface ExportClient {
@@ -146,6 +150,7 @@ export class Exports {
       return {
         ...info,
         disk: shared.disk,
+        mayLoseWrites: record.phase === "importing",
         get sizeBytes() {
           return shared.sizeBytes;
         },
@@ -154,7 +159,8 @@ export class Exports {
           await this.#volumes.resize(wanted.name, sizeBytes, shared.epoch ?? -1);
         },
         abandon: (reason) => this.#abandon(shared, reason),
-        close: () => this.#leave(shared, client),
+        interrupt: () => shared.attached?.interrupt(),
+        close: (isCutOff = false) => this.#leave(shared, client, isCutOff),
       };
     });
   }
@@ -185,10 +191,12 @@ export class Exports {
   async #mustBeFree(record: VolumeRecord, { name, key }: Wanted): Promise<void> {
     if (key !== null) {
       const migration = migrationOf(record);
-      // The guest may have moved, so a new connection on either side can be a second guest.
-      if (migration?.isOpened === true) throw isMoving(name, migration);
+      // The guest may have moved, so a new connection can be a second guest. But a source that has
+      // only lost its gateway comes back, which cancels the migration.
+      if (migration?.isOpened === true && (migration.key === key || migration.isSourceThere !== true)) throw isMoving(name, migration);
       if (migration?.key === key) return;
       if (!(await this.#catalog.staysClaimed(writerClaim(record)))) return;
+      if (migration?.isOpened === true) throw isMoving(name, migration);
       throw new CfsError("BUSY", `volume ${name} is open on another gateway`, { details: { next: "disconnect from that gateway first" } });
     }
     if ((await this.#catalog.lastingAttachments(record)).length > 0)
@@ -253,11 +261,12 @@ export class Exports {
     if (this.#disks.get(shared.claimKey) === shared) this.#disks.delete(shared.claimKey);
   }
 
-  async #leave(shared: SharedDisk, client: ExportClient): Promise<void> {
+  async #leave(shared: SharedDisk, client: ExportClient, isCutOff: boolean): Promise<void> {
     shared.clients.delete(client);
     if (shared.clients.size > 0) return;
     this.#forget(shared);
     await release(shared);
+    if (!isCutOff) await shared.attached?.noteIfSourceLeaves();
     await shared.attached?.cancelIfTarget();
     const { wanted, epoch, image } = shared;
     if (epoch === null || wanted.key !== null) return;

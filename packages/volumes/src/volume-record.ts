@@ -22,6 +22,10 @@ export interface Migration {
   /** The fencing token of the current writer, from when its gateway flushes each write. */
   readonly sourceToken: string | null;
   readonly isOpened: boolean;
+  /** The client of the source has not ended its connection. Gateways of 0.4.0 never set it. */
+  readonly isSourceThere?: boolean;
+  /** The guest of the target runs, and waits for the source to leave. */
+  readonly isTargetRunning?: boolean;
 }
 
 export interface SnapshotRecord {

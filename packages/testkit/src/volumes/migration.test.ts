@@ -9,6 +9,11 @@ const put = async ({ disk }: OpenExport, value: number): Promise<void> => disk.w
 const get = async ({ disk }: OpenExport, lengthBytes = 8192): Promise<number> => (await readBytes(disk, 0, lengthBytes)).readUInt8();
 const roles = (bed: Bed): string => bed.exports.writers.map(({ role }) => role).join();
 
+/** Resolves when the target has asked for the right to write. */
+async function untilWaiting({ backend }: Bed): Promise<void> {
+  await expect.poll(async () => (await backend.load("db"))?.migration?.isTargetRunning).toBe(true);
+}
+
 /** The client "a" has written 1, and "b" has connected as its target. */
 async function moving(one: Bed = memoryBed(), other: Bed = one) {
   const { volumes } = one;
@@ -32,7 +37,7 @@ const kinds = Object.entries({
   cluster: () => inCluster(),
 });
 
-test.each(kinds)("a guest moves by its first write, and back by a command: %s", async (_name, make) => {
+test.each(kinds)("a guest moves when its source leaves, and back by a command: %s", async (_name, make) => {
   const { one, other, volumes, source, sourceName, target } = await make();
   // QEMU reads the first sector once, and the tables of a format twice.
   expect([await get(target, 512), await get(target)]).toEqual([1, 1]);
@@ -40,8 +45,11 @@ test.each(kinds)("a guest moves by its first write, and back by a command: %s", 
   await put(source, 2);
   expect(await get(target)).toBe(2);
   expect(await volumes.describe("db")).toMatchObject({ writer: "a", migration: { client: "b", state: "open" } });
-  await Promise.all([put(target, 3), put(target, 3)]);
-  await expect(put(source, 4)).rejects.toThrow("STALE_HANDLE");
+  const writes = Promise.all([put(target, 3), put(target, 3)]);
+  await untilWaiting(other);
+  expect(await get(source)).toBe(2);
+  await source.close();
+  await writes;
   await expect(one.open(sourceName)).rejects.toThrow("STALE_HANDLE");
   await expect(volumes.cancelMigration("db", "b")).rejects.toThrow("b is the writer");
   expect(await volumes.finishMigration("db", "b")).toMatchObject({ writer: "b", migration: null, isWriterConnected: true });
@@ -53,6 +61,44 @@ test.each(kinds)("a guest moves by its first write, and back by a command: %s", 
   await expect(put(target, 5)).rejects.toThrow("STALE_HANDLE");
   expect(await get(back)).toBe(3);
   await put(back, 6);
+});
+
+test.each(kinds)("a source that is resumed beside its target keeps the disk: %s", async (_name, make) => {
+  const { one, other, source, target, targetName } = await make();
+  // No request tells this write of a resumed source from one before the move.
+  await put(source, 2);
+  const refused = expect(put(target, 9)).rejects.toThrow("STALE_HANDLE");
+  await untilWaiting(other);
+  await expect.poll(async () => [one.tick(), await put(source, 3), (await one.volumes.describe("db")).migration][2]).toBeNull();
+  await source.close();
+  await refused;
+  await expect(other.open(targetName)).rejects.toThrow("STALE_HANDLE");
+  expect((await other.content("db"))[0]).toBe(3);
+});
+
+test("a target that waits for its source can leave", async () => {
+  const { one, source, target } = await moving();
+  const refused = expect(put(target, 9)).rejects.toThrow("the connection has ended");
+  await untilWaiting(one);
+  target.interrupt();
+  await refused;
+  await target.close();
+  expect([await get(source), (await one.volumes.describe("db")).migration]).toEqual([1, null]);
+});
+
+test.each(["stops", "dies"])("the source comes back when its gateway %s, and not after it has left", async (how) => {
+  const server = new MemoryServer();
+  const [one, other] = [await clusterBed(server), await clusterBed(server)];
+  const { source, sourceName, target } = await moving(one, other);
+  await (how === "stops" ? source.close(true) : server.loseSession(one.remote, "killed"));
+  const next = await clusterBed(server);
+  const again = await next.open(sourceName);
+  expect(await get(again)).toBe(1);
+  await expect(put(target, 9)).rejects.toThrow("STALE_HANDLE");
+  await target.close();
+  await other.open((await next.volumes.migrate("db", "b")).exportName);
+  await again.close();
+  await expect(next.open(sourceName)).rejects.toThrow("is moving to b");
 });
 
 test("a second guest that has read old data is refused, and the first goes on", async () => {
@@ -72,6 +118,8 @@ test("a write of the source just before the fence also refuses a second guest", 
   const open = other.backend.open.bind(other.backend);
   vi.spyOn(other.backend, "open").mockImplementationOnce((...args) => put(source, 2).then(() => open(...args)));
   await get(target);
+  // So the claim of a source looks while its gateway is cut off.
+  vi.spyOn(other.backend, "isClaimed").mockResolvedValue(false);
   await expect(put(target, 9)).rejects.toThrow("the source has changed");
   await expect(other.open(targetName)).rejects.toThrow("STALE_HANDLE");
   expect((await other.content("db"))[0]).toBe(2);
@@ -80,7 +128,8 @@ test("a write of the source just before the fence also refuses a second guest", 
 test("a target that sleeps in its hand-over neither writes nor fences a later writer", async () => {
   const server = new MemoryServer();
   const other = await clusterBed(server);
-  const { one, volumes, target } = await moving(await clusterBed(server), other);
+  const { one, volumes, source, target } = await moving(await clusterBed(server), other);
+  await source.close();
   const open = other.backend.open.bind(other.backend);
   const later = Promise.withResolvers<OpenExport>();
   vi.spyOn(other.backend, "open").mockImplementationOnce(async (...args) => {
@@ -95,9 +144,10 @@ test("a target that sleeps in its hand-over neither writes nor fences a later wr
 });
 
 test("a guest that only reads takes the right with read 257", async () => {
-  const { one, target } = await moving();
+  const { one, source, target } = await moving();
+  await source.close();
   for (let count = 0; count < 256; count++) await get(target);
-  expect(roles(one)).toBe("source,target");
+  expect(roles(one)).toBe("target");
   await get(target);
   expect(roles(one)).toBe("writer");
 });

@@ -40,14 +40,18 @@ test("a wrong request gets an error, and the connection goes on", async () => {
   expect(await client.request(command.write, 0, 2 ** 31)).toBe(-1);
 });
 
-test("FUA, and FLUSH on another connection, leave nothing that a power cut could take", async () => {
+test("a power cut can take no answered write, because a client may connect again and go on", async () => {
   const io = await newDrive();
   const { port, name } = await serve(await fileBed(io));
   await using one = await TestClient.open(port, name);
   await using other = await TestClient.open(port, name);
-  await one.request(command.write, 0, randomBytes(4096), commandFlag.fua);
+  for (const flags of [commandFlag.fua, 0, 0]) {
+    await one.request(command.write, 0, randomBytes(8192), flags);
+    expect(io.unsyncedBytes).toBe(0);
+  }
+  await one.request(command.writeZeroes, 100, 100);
   expect(io.unsyncedBytes).toBe(0);
-  await one.request(command.write, 0, randomBytes(4096));
+  await one.request(command.trim, 5000, 100);
   expect(io.unsyncedBytes).toBeGreaterThan(0);
   await other.request(command.flush, 0, 0);
   expect(io.unsyncedBytes).toBe(0);

@@ -133,3 +133,14 @@ test("an upload with a gap that arrives late does not turn data into zeros", asy
   for (const [key, bytes] of late) await store.put(key, bytes);
   expect(model.equals(await bed.content("db"))).toBe(true);
 });
+
+test("a take-over ends the export name of a guest, which would miss its last writes", async () => {
+  const store = new MemoryStore();
+  const bed = await s3Bed(await newDrive(), store);
+  await bed.volumes.create("db", MiB);
+  const { exportName } = await bed.volumes.attach("db", "vm");
+  await bed.chunks.upload();
+  const second = await s3Bed(await newDrive(), store, { owner: "second", mayTakeOver: true });
+  await expect(second.open(exportName)).rejects.toThrow("was detached");
+  await second.open((await second.volumes.attach("db", "vm")).exportName);
+});

@@ -95,14 +95,22 @@ async function inspect({ path, format, signal }: TransferOptions): Promise<Image
   throw new CfsError("NOT_PERMITTED", `${path} takes data from ${other}`, { details: { next: "if you trust it, add --format qcow2" } });
 }
 
+/** The sectors that the kernel has written to a block device or discarded there. */
+function changedSectorsOf(device: number): string {
+  const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)];
+  const path = `/sys/dev/block/${major}:${minor}/stat`;
+  const fields = existsSync(path) ? readFileSync(path, "latin1").trim().split(/\s+/) : [];
+  return ` ${fields[6]} ${fields[13]}`;
+}
+
 export async function importVolume(call: CallVerb, name: string, options: TransferOptions): Promise<VolumeInfo> {
   const { path } = options;
   const { format, "virtual-size": end } = await inspect(options);
-  // Nothing shows whether a block device has changed, so no later run may go on with its import.
+  // The counters of a block device begin anew at each boot, so no later run may go on with its import.
   const run = statSync(path).isBlockDevice() ? randomUUID() : "";
   const identify = (): string => {
-    const { ino, size, mtimeMs } = statSync(path);
-    return `${basename(path)} (${format}, ${hash("sha256", `${hostname()} ${path} ${ino} ${size} ${mtimeMs} ${run}`).slice(0, 12)})`;
+    const { ino, size, mtimeMs, rdev } = statSync(path);
+    return `${basename(path)} (${format}, ${hash("sha256", `${hostname()} ${path} ${ino} ${size} ${mtimeMs} ${run && run + changedSectorsOf(rdev)}`).slice(0, 12)})`;
   };
   const source = identify();
   const sizeBytes = Math.ceil(end / blockBytes) * blockBytes;

@@ -74,6 +74,7 @@ export class AttachedWriter {
       if (this.role === "target") return new CfsError("STALE_HANDLE", `the migration of volume ${name} was cancelled`);
       return writer?.isReadOnly === false ? new CfsError("STALE_HANDLE", `the right to write has passed to ${writer.client}`) : fenced();
     }
+    this.disk.isTargetRunning = migrationOf(record)?.isTargetRunning === true;
     if (this.role === "writer" && migrationOf(record) === null) return null;
     this.#following ??= this.takeOver()
       .then(() => this.disk.follow(record))
@@ -83,6 +84,22 @@ export class AttachedWriter {
       })
       .finally(() => (this.#following = null));
     return null;
+  }
+
+  interrupt(): void {
+    this.#target?.interrupt();
+  }
+
+  /** Its guest may have moved, so its export name must not open again. */
+  async noteIfSourceLeaves(): Promise<void> {
+    if (this.role !== "source") return;
+    const { name, token } = this.#writer;
+    await this.#catalog.parts.backend.exclusive([name], async () => {
+      const record = await this.#catalog.find(name);
+      const migration = record && migrationOf(record);
+      if (record !== null && migration?.sourceToken === token)
+        await this.#catalog.save(record, { migration: { ...migration, isSourceThere: false } });
+    });
   }
 
   /** Resolves when the work of `follow` has ended. */

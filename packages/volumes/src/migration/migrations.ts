@@ -2,7 +2,7 @@
  * The commands around the move of a running client from one host, the source, to a target.
  *
  *     begin ──► preparing ──► ready ──► open ──► the target is the writer
- *                          │         │        └ its first write (target-disk.ts), or finish
+ *                          │         │        └ it writes and the source has left, or finish
  *                          │         └ the target connects, which it can do once
  *                          └ the gateway of the source writes through (source-disk.ts)
  *

@@ -2,7 +2,8 @@
  * The disk of an attached writer, which can become the source of a migration at any time.
  *
  * Invariant: while a migration names the token of this disk, each answered change is durable. So
- * the target can fence this gateway without asking it, and loses nothing.
+ * the target can fence this gateway without asking it, and loses nothing. A change while the target
+ * runs shows that there are two guests, and first cancels the migration.
  */
 import { assert } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
@@ -10,6 +11,7 @@ import type { Disk, Extent } from "../backend.ts";
 import type { Catalog } from "../catalog.ts";
 import { migrationOf } from "../volume-record.ts";
 import type { VolumeRecord } from "../volume-record.ts";
+import { dropMigration } from "./migrations.ts";
 
 export interface Writer {
   readonly name: string;
@@ -26,6 +28,8 @@ function isCurrent({ key }: Writer, record: VolumeRecord): boolean {
 
 export class SourceDisk implements Disk {
   readonly lend?: NonNullable<Disk["lend"]>;
+  /** As in the last record that this gateway has seen. */
+  isTargetRunning = false;
   readonly #catalog: Catalog;
   readonly #writer: Writer;
   readonly #disk: Disk;
@@ -48,10 +52,12 @@ export class SourceDisk implements Disk {
   }
 
   write(offsetBytes: number, data: Uint8Array): Awaitable<void> {
+    if (this.isTargetRunning) return this.#refuseTarget().then(() => this.#answer(this.#disk.write(offsetBytes, data)));
     return this.#answer(this.#disk.write(offsetBytes, data));
   }
 
   zero(offsetBytes: number, lengthBytes: number): Awaitable<void> {
+    if (this.isTargetRunning) return this.#refuseTarget().then(() => this.#answer(this.#disk.zero(offsetBytes, lengthBytes)));
     return this.#answer(this.#disk.zero(offsetBytes, lengthBytes));
   }
 
@@ -90,8 +96,24 @@ export class SourceDisk implements Disk {
       if (migration?.sourceToken !== null || !isCurrent(this.#writer, record)) return;
       // The client may have gone to another gateway while this one was cut off.
       if (!(await backend.writerTokens(image)).includes(token)) return;
-      await this.#catalog.save(record, { migration: { ...migration, sourceToken: token } });
+      await this.#catalog.save(record, { migration: { ...migration, sourceToken: token, isSourceThere: true } });
       logger.info("a volume is ready to move, and flushes each write", { volume: name, from: client, to: migration.client });
+    });
+  }
+
+  /** If the target has the right by now, the fence stops the change. */
+  #refuseTarget(): Promise<void> {
+    const { name, client } = this.#writer;
+    return this.#catalog.change(name, async (record) => {
+      const migration = migrationOf(record);
+      if (migration?.isTargetRunning !== true || !isCurrent(this.#writer, record)) return;
+      await dropMigration(this.#catalog, record, migration);
+      const next = `stop the guest on ${migration.client}, which has written nothing`;
+      this.#catalog.parts.logger.warn("the guest runs on both hosts, so the source keeps the volume", {
+        volume: name,
+        writer: client,
+        next,
+      });
     });
   }
 

@@ -1,17 +1,20 @@
 /**
- * The disk of the target of a migration. It begins as a reader, and takes the right to write when
- * its client shows that it runs: by a change, or by more reads than `EarlyReads` can keep.
+ * The disk of the target of a migration. It begins as a reader, and asks for the right to write
+ * when its client shows that it runs: by a change, or by more reads than `EarlyReads` can keep.
+ *
+ * It gets the right only when the source has left, or by a command. libvirt can resume a source
+ * whose target runs too, and no request of NBD tells its writes from those before the move.
  *
  * Invariant: before its first change, the record names it as the writer, the source is fenced, and
  * its early reads were found current behind that fence.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import { fenced } from "../backend.ts";
 import type { Disk, Extent } from "../backend.ts";
 import type { Catalog } from "../catalog.ts";
 import { Gate } from "../gate.ts";
-import { migrationOf } from "../volume-record.ts";
+import { migrationOf, writerClaim } from "../volume-record.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { EarlyReads } from "./early-reads.ts";
 import { dropMigration, handOver, isSourcePrepared } from "./migrations.ts";
@@ -29,6 +32,8 @@ export interface Target extends Writer {
 }
 
 const attemptsMax = 5;
+const pollMs = 50;
+const pollsPerWarning = 200;
 const staleReads = "the source has changed what this client has read";
 
 export class TargetDisk implements Disk {
@@ -41,6 +46,7 @@ export class TargetDisk implements Disk {
   readonly #reads = new EarlyReads();
   #writer: Disk | null = null;
   #refusal: CfsError | null = null;
+  #isInterrupted = false;
 
   constructor(catalog: Catalog, counts: HandOverCounts, target: Target, reader: Disk) {
     this.#catalog = catalog;
@@ -91,31 +97,49 @@ export class TargetDisk implements Disk {
     }
   }
 
+  interrupt(): void {
+    this.#isInterrupted = true;
+  }
+
   /** A refusal is final. After any other failure, the next call goes on where this has stopped. */
   takeOver(): Promise<Disk> {
+    const { name, client } = this.#target;
+    const { clock, logger } = this.#catalog.parts;
     return this.#gate.alone(async () => {
-      for (let attempt = 1; this.#writer === null; attempt++) {
+      for (let [failureCount, pollCount] = [0, 0]; ; pollCount++) {
         if (this.#refusal !== null) throw this.#refusal;
         try {
-          await this.#catalog.change(this.#target.name, (record) => this.#attempt(record));
+          if (this.#writer === null) await this.#catalog.change(name, (record) => this.#attempt(record));
         } catch (reason) {
-          if (attempt === attemptsMax || !["AGAIN", "IO", "STALE_HANDLE"].includes(CfsError.from(reason).code)) throw reason;
+          if (++failureCount === attemptsMax || !["AGAIN", "IO", "STALE_HANDLE"].includes(CfsError.from(reason).code)) throw reason;
+          continue;
         }
+        if (this.#writer !== null) return this.#writer;
+        if (this.#refusal !== null) continue;
+        if (this.#isInterrupted) throw new CfsError("IO", `the connection has ended while the source still had volume ${name}`);
+        if (pollCount % pollsPerWarning === pollsPerWarning - 1) {
+          const next = `end the guest's old process if it has moved; otherwise stop the guest on ${client}`;
+          logger.warn("the target of a migration waits until the source disconnects", { volume: name, client, next });
+        }
+        await pause(clock, pollMs);
       }
-      return this.#writer;
     });
   }
 
+  /** Leaves neither a writer nor a refusal while the source is connected. */
   async #attempt(record: VolumeRecord): Promise<void> {
     const { key, image, token, earlierTokens } = this.#target;
     const migration = migrationOf(record);
     if (migration?.key === key) {
+      const isSourceConnected = await this.#catalog.parts.backend.isClaimed(writerClaim(record));
+      if (isSourceConnected && migration.isTargetRunning === true) return;
       // A refusal before the fence leaves the source running.
       const isPrepared = await isSourcePrepared(this.#catalog, record, migration);
-      if (isPrepared && (await this.#reads.areCurrent(this.#reader)))
-        return this.#fenceSource(await handOver(this.#catalog, record, migration));
-      await dropMigration(this.#catalog, record, migration);
-      this.#refuse(isPrepared ? staleReads : "the source has opened it again");
+      if (!isPrepared || !(await this.#reads.areCurrent(this.#reader))) {
+        await dropMigration(this.#catalog, record, migration);
+        this.#refuse(isPrepared ? staleReads : "the source has opened it again");
+      } else if (isSourceConnected) await this.#catalog.save(record, { migration: { ...migration, isTargetRunning: true } });
+      else await this.#fenceSource(await handOver(this.#catalog, record, migration));
     } else if (record.attachments[0]?.key === key) {
       const tokens = await this.#catalog.parts.backend.writerTokens(image);
       if (tokens.every((one) => one === token || earlierTokens.includes(one))) return this.#fenceSource(record);

@@ -1,4 +1,10 @@
-/** Checks one request and runs it on the disk. */
+/**
+ * Checks one request and runs it on the disk.
+ *
+ * Invariant: a write is durable before its reply. QEMU connects again by itself after the death of
+ * a gateway, and NBD cannot tell it that writes are gone. A trim promises no content, so it may be
+ * lost.
+ */
 import { CfsError } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { Extent } from "../backend.ts";
@@ -57,7 +63,7 @@ export function runCommand(agreement: Agreement, request: Request): Awaitable<vo
       // NO_HOLE asks that later writes need no space. A volume that shares data cannot promise
       // that.
       const changing = type === command.write ? disk.write(offsetBytes, buffer.data) : disk.zero(offsetBytes, lengthBytes);
-      if ((flags & fua) === 0) return changing;
+      if ((flags & fua) === 0 && (type === command.trim || opened.mayLoseWrites)) return changing;
       return changing instanceof Promise ? changing.then(() => disk.flush()) : disk.flush();
     }
   }

@@ -44,6 +44,7 @@ export class Connection {
   readonly #client: string;
   #socket: Socket;
   #exportName = "";
+  #isCutOff = false;
   #opened: OpenExport | null = null;
   #transmission: Transmission | null = null;
   #judging: Periodic | null = null;
@@ -73,7 +74,9 @@ export class Connection {
     } catch (reason) {
       if (CfsError.from(reason).code !== "INTERRUPTED") onRefused(CfsError.from(reason));
     }
-    await this.#opened?.close().catch((reason: unknown) => this.#warn("a volume was not closed properly", CfsError.from(reason)));
+    await this.#opened
+      ?.close(this.#isCutOff)
+      .catch((reason: unknown) => this.#warn("a volume was not closed properly", CfsError.from(reason)));
     this.#cancelDeadline();
     this.#socket.destroy();
     await this.#judging?.close();
@@ -81,6 +84,7 @@ export class Connection {
 
   /** Requests that are under way get their replies. */
   end(reason: CfsError | null): void {
+    this.#isCutOff = true;
     if (reason !== null) this.#warn("the gateway closes a connection", reason);
     if (this.#transmission === null) this.#socket.destroy();
     this.#transmission?.stop();

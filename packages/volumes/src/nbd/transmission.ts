@@ -67,6 +67,7 @@ export class Transmission {
   /** Takes no more requests. */
   readonly stop = (): void => {
     this.#isStopped = true;
+    this.#agreement.opened.interrupt();
     if (this.#openCount === 0) this.#ended.resolve();
   };
 

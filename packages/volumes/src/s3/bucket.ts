@@ -38,6 +38,12 @@ export function chunkKey(generation: number, number: number): string {
   return `${chunkPrefix}${generation}-${number}`;
 }
 
+/** A take-over can lose writes. A guest that still runs must not connect again and miss them. */
+function withoutWriter(change: Manifest["outline"][number]): Manifest["outline"][number] {
+  if (change.type !== "record" || change.record?.phase !== "ready") return change;
+  return { ...change, record: { ...change.record, attachments: change.record.attachments.filter(({ isReadOnly }) => isReadOnly) } };
+}
+
 export class Bucket {
   readonly #store: ObjectStore;
   readonly #owner: string;
@@ -69,7 +75,7 @@ export class Bucket {
       });
     }
     const generation = old === null ? 0 : old.generation + takeOverGap;
-    const manifest = { format: manifestFormat, outline: [], objects: [], maps: {}, ...old, generation };
+    const manifest = { format: manifestFormat, objects: [], maps: {}, ...old, outline: old?.outline.map(withoutWriter) ?? [], generation };
     await this.publish(manifest);
     return manifest;
   }
