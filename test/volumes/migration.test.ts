@@ -12,9 +12,20 @@ import { MiB, Site } from "./site.ts";
 const hasQemu = process.arch === "x64" && existsSync(qemu);
 if (!hasQemu) console.warn(`live migration is not tested: it needs x86-64 and ${qemu}`);
 const block = (value: number): Buffer => Buffer.alloc(8192, value);
+const drive = (site: Site, name: string): string => `file=${site.uri(name)},format=raw`;
+const incoming = ["-incoming", "defer"];
 
 async function migrate(site: Site, client: string, name = "db"): Promise<string> {
   return String((await site.api("migrate", { name, client }))["exportName"]);
+}
+
+/** Returns the export name of a volume that boots the guest. */
+async function ringVolume(site: Site): Promise<string> {
+  await site.must("as", "-o", "ring.o", join(import.meta.dirname, "src/ring.s"));
+  await site.must("objcopy", "-O", "binary", "-j", ".text", "ring.o", "ring");
+  const name = await site.attached("db", MiB);
+  await site.qemuIo(name, "write -s ring 0 512");
+  return name;
 }
 
 async function hostOf(store: string[]): Promise<Site> {
@@ -29,14 +40,9 @@ test.skipIf(!hasQemu)(
     await using two = await hostOf(one.store);
     const httpPort = await freePort();
     const metrics = async (): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
-    const drive = (site: Site, name: string): string => `file=${site.uri(name)},format=raw`;
-    const incoming = ["-incoming", "defer"];
     await one.start();
     await two.start("--http", `127.0.0.1:${httpPort}`);
-    await one.must("as", "-o", "ring.o", join(import.meta.dirname, "src/ring.s"));
-    await one.must("objcopy", "-O", "binary", "-j", ".text", "ring.o", "ring");
-    const firstName = await one.attached("db", MiB);
-    await one.qemuIo(firstName, "write -s ring 0 512");
+    const firstName = await ringVolume(one);
     await using first = await RingGuest.start(one, drive(one, firstName));
     await first.expectRunning();
     await expect(TestClient.open(two.port, firstName)).rejects.toThrow("open on another gateway");
@@ -72,20 +78,24 @@ test.skipIf(!hasQemu)(
     await expect.poll(() => second.output, patience).toMatch(/[WE]/);
     await third.expectRunning();
     expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null, isWriterConnected: true });
-
-    // libvirt resumes the source if the reply of the target is lost. Here the source writes first.
-    await using fourth = await RingGuest.start(two, drive(two, await migrate(two, "two")), ...incoming, "-S");
-    await third.beginMigration(fourth);
-    await fourth.expectMigration("completed");
-    await third.expectMigration("completed");
-    await third.ask("cont");
-    await third.expectRunning();
-    await fourth.ask("cont");
-    await expect.poll(() => fourth.output, patience).toMatch(/[WE]/);
-    await third.expectRunning();
-    expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null });
   },
 );
+
+test.skipIf(!hasQemu)("a source that libvirt resumes beside its target keeps the disk", { timeout: 400_000 }, async () => {
+  await using site = await Site.open("memory");
+  await site.start();
+  await using source = await RingGuest.start(site, drive(site, await ringVolume(site)));
+  await using target = await RingGuest.start(site, drive(site, await migrate(site, "two")), ...incoming, "-S");
+  await source.beginMigration(target);
+  for (const guest of [source, target]) await guest.expectMigration("completed");
+  // The source writes before the target has shown that it runs.
+  await source.ask("cont");
+  await source.expectRunning();
+  await target.ask("cont");
+  await expect.poll(() => target.output, patience).toMatch(/[WE]/);
+  await source.expectRunning();
+  expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration: null });
+});
 
 test.each(["SIGTERM", "SIGKILL"] as const)(
   "a source gets its disk back, with all writes, when its gateway restarts: %s",

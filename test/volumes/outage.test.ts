@@ -6,7 +6,7 @@ import { MiB, Site } from "./site.ts";
 
 const block = (value: number): Buffer => Buffer.alloc(8192, value);
 
-test("disks go on with every answered write, and a detached one changes nothing", async () => {
+test("disks go on with the writes that were under way, and a detached one changes nothing", async () => {
   await using cable = await Cable.open();
   await using cluster = await Cluster.start({ drives: 1, serverFlags: ["--advertise", cable.address] });
   cable.serverPort = cluster.port;
@@ -25,8 +25,7 @@ test("disks go on with every answered write, and a detached one changes nothing"
   for (const disk of disks) await disk.request(command.write, 0, Buffer.alloc(MiB, 1), commandFlag.fua);
 
   cable.cut();
-  for (const disk of disks) expect(await disk.request(command.write, 0, block(2))).toBe(0);
-  const flushes = Promise.all([plain, copied].map((disk) => disk.request(command.flush, 0, 0)));
+  const writes = Promise.all(disks.map((disk) => disk.request(command.write, 0, block(2))));
   await cluster.kill9Server();
   await cluster.startServer();
   await other.start();
@@ -35,7 +34,7 @@ test("disks go on with every answered write, and a detached one changes nothing"
   await other.api("detach", { name: "taken", isForced: true });
   cable.repair();
 
-  expect(await flushes).toEqual([0, 0]);
+  expect((await writes).map((errno) => errno === 0)).toEqual([true, true, false]);
   const firstByte = async (name: string): Promise<number | undefined> => {
     await using reader = await TestClient.open(other.port, name);
     return (await reader.read(0, 8192))[0];
