@@ -12,9 +12,20 @@ import { MiB, Site } from "./site.ts";
 const hasQemu = process.arch === "x64" && existsSync(qemu);
 if (!hasQemu) console.warn(`live migration is not tested: it needs x86-64 and ${qemu}`);
 const block = (value: number): Buffer => Buffer.alloc(8192, value);
+const drive = (site: Site, name: string): string => `file=${site.uri(name)},format=raw`;
+const incoming = ["-incoming", "defer"];
 
 async function migrate(site: Site, client: string, name = "db"): Promise<string> {
   return String((await site.api("migrate", { name, client }))["exportName"]);
+}
+
+/** Returns the export name of a volume that boots the guest. */
+async function ringVolume(site: Site): Promise<string> {
+  await site.must("as", "-o", "ring.o", join(import.meta.dirname, "src/ring.s"));
+  await site.must("objcopy", "-O", "binary", "-j", ".text", "ring.o", "ring");
+  const name = await site.attached("db", MiB);
+  await site.qemuIo(name, "write -s ring 0 512");
+  return name;
 }
 
 async function hostOf(store: string[]): Promise<Site> {
@@ -29,14 +40,9 @@ test.skipIf(!hasQemu)(
     await using two = await hostOf(one.store);
     const httpPort = await freePort();
     const metrics = async (): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
-    const drive = (site: Site, name: string): string => `file=${site.uri(name)},format=raw`;
-    const incoming = ["-incoming", "defer"];
     await one.start();
     await two.start("--http", `127.0.0.1:${httpPort}`);
-    await one.must("as", "-o", "ring.o", join(import.meta.dirname, "src/ring.s"));
-    await one.must("objcopy", "-O", "binary", "-j", ".text", "ring.o", "ring");
-    const firstName = await one.attached("db", MiB);
-    await one.qemuIo(firstName, "write -s ring 0 512");
+    const firstName = await ringVolume(one);
     await using first = await RingGuest.start(one, drive(one, firstName));
     await first.expectRunning();
     await expect(TestClient.open(two.port, firstName)).rejects.toThrow("open on another gateway");
@@ -53,6 +59,8 @@ test.skipIf(!hasQemu)(
     expect(await one.volume("list")).toContain("vm (moving to two)");
     expect(await metrics()).toContain('cfs_nbd_volume_role{volume="db",role="target"} 1');
     await first.beginMigration(second);
+    await first.expectMigration("completed");
+    await first.ask("quit");
     await second.expectRunning();
     expect(await one.volume("migrate", "db", "--to", "two", "--finish")).toBe("two has the right to write to volume db");
     expect(await metrics()).toMatch(/role="writer"} 1.*cfs_nbd_hand_overs_total{result="done"} 1/s);
@@ -70,6 +78,45 @@ test.skipIf(!hasQemu)(
     await expect.poll(() => second.output, patience).toMatch(/[WE]/);
     await third.expectRunning();
     expect(await two.api("describe", { name: "db" })).toMatchObject({ writer: "one", migration: null, isWriterConnected: true });
+  },
+);
+
+test.skipIf(!hasQemu)("a source that libvirt resumes beside its target keeps the disk", { timeout: 400_000 }, async () => {
+  await using site = await Site.open("memory");
+  await site.start();
+  await using source = await RingGuest.start(site, drive(site, await ringVolume(site)));
+  await using target = await RingGuest.start(site, drive(site, await migrate(site, "two")), ...incoming, "-S");
+  await source.beginMigration(target);
+  for (const guest of [source, target]) await guest.expectMigration("completed");
+  // The source writes before the target has shown that it runs.
+  await source.ask("cont");
+  await source.expectRunning();
+  await target.ask("cont");
+  await expect.poll(() => target.output, patience).toMatch(/[WE]/);
+  await source.expectRunning();
+  expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration: null });
+});
+
+test.each(["SIGTERM", "SIGKILL"] as const)(
+  "a source gets its disk back, with all writes, when its gateway restarts: %s",
+  async (signal) => {
+    await using site = await Site.open("file");
+    await site.start();
+    const name = await site.attached("db", MiB);
+    await using source = await TestClient.open(site.port, name);
+    await using _target = await TestClient.open(site.port, await migrate(site, "next"));
+    expect(await source.request(command.write, 0, block(1))).toBe(0);
+    await site.stop(signal);
+    await site.start();
+    {
+      await using again = await TestClient.open(site.port, name);
+      expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration: null });
+      expect(await again.request(command.write, 8192, block(2))).toBe(0);
+      await site.stop("SIGKILL");
+    }
+    await site.start();
+    await using last = await TestClient.open(site.port, name);
+    expect([(await last.read(0, 1))[0], (await last.read(8192, 1))[0]]).toEqual([1, 2]);
   },
 );
 

@@ -24,8 +24,10 @@ export function vfsCalls(calls: Calls): VfsCalls {
   };
 }
 
-/** For file-keys.ts and streamed-batch.ts. */
+/** For file-keys.ts, replacements.ts and streamed-batch.ts. */
 export const callsOfFileSystems: WeakMap<FileSystem, Calls> = new WeakMap();
+/** For own-servers.ts. */
+export const connectionsOfFileSystems: WeakMap<FileSystem, Connection> = new WeakMap();
 
 export function fileSystemOf(connection: Connection): FileSystem {
   const { calls, close } = connection;
@@ -37,5 +39,6 @@ export function fileSystemOf(connection: Connection): FileSystem {
     [Symbol.asyncDispose]: close,
   };
   callsOfFileSystems.set(fs, calls);
+  connectionsOfFileSystems.set(fs, connection);
   return fs;
 }
