@@ -16,6 +16,27 @@ export const isLong: boolean = process.env["CFS_LONG"] === "1";
 export const seed: number = numberFrom("CFS_CRASH_SEED") ?? (isLong ? Date.now() % 1_000_000 : 1);
 export const rounds: number = numberFrom("CFS_CRASH_ROUNDS") ?? (isLong ? 50 : 12);
 
+function isSet(name: string): boolean {
+  return (numberFrom(name) ?? Number(isLong)) === 1;
+}
+
+/** The options of `mounts/checker.test.ts`, which README.md describes. */
+export const checker: {
+  readonly seconds: number;
+  readonly serverCount: number;
+  readonly hasHog: boolean;
+  readonly hasKills: boolean;
+  readonly hasNamespaces: boolean;
+  readonly without: string;
+} = {
+  seconds: numberFrom("CFS_CHECK_SECONDS") ?? (isLong ? 3_600 : 60),
+  serverCount: numberFrom("CFS_CHECK_SERVERS") ?? (isLong ? 3 : 1),
+  hasHog: isSet("CFS_CHECK_HOG"),
+  hasKills: isSet("CFS_CHECK_KILLS"),
+  hasNamespaces: numberFrom("CFS_CHECK_NAMESPACES") === 1,
+  without: process.env["CFS_CHECK_WITHOUT"] ?? "",
+};
+
 /**
  * The command that runs a test file again with the same choices; the moments of the faults are as
  * the machine lets them be.
