@@ -234,7 +234,7 @@ export class LeaseTable {
       const slot = this.#slot(key);
       changed.add(slot);
       if (mode !== "none" && !slot.leases.inTheWay(session, key, mode).some(isAlike))
-        leases.push(this.#number(slot, session, { key, mode }));
+        leases.push(this.#number(slot, session, { key, mode }, isAlike));
     }
     granted(leases);
     for (const slot of changed) this.#pump(slot);
@@ -291,7 +291,7 @@ export class LeaseTable {
 
   /** Records a lease that another table has granted. */
   restore(session: ClientId, lease: Lease): void {
-    this.#number(this.#slot(lease.key), session, lease);
+    this.#set(this.#slot(lease.key), session, { key: lease.key, mode: lease.mode, number: ++this.#lastNumber });
   }
 
   /** How many leases the session has. */
@@ -380,8 +380,10 @@ export class LeaseTable {
     return this.#number(slot, session, { key: isWhole ? slot.number : key, mode });
   }
 
-  #number(slot: Slot, session: ClientId, { key, mode }: Lease): GrantedLease {
+  /** Each grant of this table passes here. */
+  #number(slot: Slot, session: ClientId, { key, mode }: Lease, counts: (other: ClientId) => boolean = () => true): GrantedLease {
     const lease = { key, mode, number: ++this.#lastNumber };
+    slot.leases.assertFree(session, lease, counts);
     this.#set(slot, session, lease);
     return lease;
   }

@@ -6,8 +6,8 @@
  * The leases of one session are independent: the strongest that covers an inode counts.
  * A shared lease also conflicts with one to read, and with both other modes of its own session.
  */
-import { isSlotKey, leaseStrength, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
-import type { ClientId, GrantedLease, HeldMode, LeaseKey, LeaseMode, Recall } from "@cfs/core";
+import { assert, isSlotKey, leaseStrength, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
+import type { ClientId, GrantedLease, HeldMode, Lease, LeaseKey, LeaseMode, Recall } from "@cfs/core";
 import type { Reaches } from "./reach.ts";
 
 interface Held {
@@ -118,6 +118,24 @@ export class SlotLeases {
     if (held !== wanted || held === "write") return true;
     // The key of a name does not show its tree, so nobody outside waits for the names of a tenant.
     return held === "shared" && this.#reaches.isConfined(holder) !== this.#reaches.isConfined(session);
+  }
+
+  /**
+   * Checks a grant by the rule itself, apart from `inTheWay`, which has decided on it. It looks at
+   * no more holders than that did. `counts`: the leases of this session may stand in the way.
+   */
+  assertFree(session: ClientId, { key, mode }: Lease, counts: (other: ClientId) => boolean): void {
+    const check = (other: ClientId, isCompatible: boolean): void =>
+      assert(
+        isCompatible || other === session || !this.#reaches.waitsFor(session, other, key) || !counts(other),
+        "a granted lease conflicts with no lease that another session has",
+      );
+    if (isSlotKey(key)) {
+      for (const [other, { writeCount, sharedCount }] of this.#holders) check(other, mode !== "write" && writeCount + sharedCount === 0);
+      return;
+    }
+    for (const at of [this.#slot, key])
+      for (const other of this.holdersOf(at)) check(other, mode !== "write" && this.get(other, at)?.mode === mode);
   }
 
   /** Takes the place of the lease on the same key, which counts as not recalled from then on. */

@@ -7,7 +7,7 @@
  * F_OFD_SETLK. Who has to wait is served in the order of the requests, and is refused with DEADLOCK
  * when its wait would close a circle of owners that wait for each other.
  */
-import { CfsError, lockEndMax, overlaps, withRange } from "@cfs/core";
+import { assert, CfsError, lockEndMax, overlaps, withRange } from "@cfs/core";
 import type { ClientId, InodeNumber, LockedRange, LockType } from "@cfs/core";
 
 export type LockKind = "range" | "whole";
@@ -60,6 +60,8 @@ export class LockTable {
   #lastStamp = 0;
   /** The session gets no lock on the file for now. Call `serveAll` when that may have ended. */
   isWithheld: (session: ClientId, file: LockedFile) => boolean = () => false;
+  /** The session that decides on the locks of the file by itself, so that this table may be wrong. */
+  delegateOf: (file: LockedFile) => ClientId | null = () => null;
 
   /** The first lock of somebody else that stands in the way (F_GETLK); null when there is none. */
   conflict(request: LockRequest): HeldLock | null {
@@ -82,10 +84,9 @@ export class LockTable {
 
   /** Takes the lock when nobody stands in the way. */
   tryLock(request: LockRequest): boolean {
-    if (this.isWithheld(request.owner.session, request)) return false;
+    if (this.conflict(request) !== null) return false;
     const file = this.#file(request);
-    if (conflictIn(file, request) !== null) return false;
-    this.#set(file, request);
+    this.#grant(file, request);
     // A change from write to read lets readers in.
     if (file.queue.length > 0) this.#serve(file, request);
     return true;
@@ -217,6 +218,18 @@ export class LockTable {
     for (const [key, file] of this.#files) if (file.queue.length > 0) this.#serve(file, parseKey(key));
   }
 
+  /** It checks the grant apart from `conflict`, which has decided on it, and in less time. */
+  #grant(file: FileLocks, request: LockRequest): void {
+    const { session, id } = request.owner;
+    assert((this.delegateOf(request) ?? session) === session, "no lock is granted while another session has the delegation");
+    for (const { owner, ranges } of file.owned.values())
+      assert(
+        (owner.session === session && owner.id === id) || leavesFree(ranges, request),
+        "a granted lock conflicts with no lock that is held",
+      );
+    this.#set(file, request);
+  }
+
   #set(file: FileLocks, { owner, begin, end, type, pid }: LockRequest): void {
     const key = keyOf(owner);
     const [ranges, added] = [file.owned.get(key)?.ranges ?? [], { begin, end, type, pid }];
@@ -233,12 +246,12 @@ export class LockTable {
   #serve(file: FileLocks, where: LockedFile): void {
     for (let at = 0; at < file.queue.length;) {
       const { request, granted } = file.queue[at] as Waiting;
-      if (conflictIn(file, request) !== null || this.isWithheld(request.owner.session, request)) {
+      if (this.conflict(request) !== null) {
         at++;
         continue;
       }
       file.queue.splice(at, 1);
-      this.#set(file, request);
+      this.#grant(file, request);
       granted();
       at = 0;
     }
@@ -298,6 +311,19 @@ function removeFrom(file: FileLocks, session: ClientId): boolean {
 
 function stands(range: LockedRange, type: LockType, request: LockRequest): boolean {
   return overlaps(range, request) && (type === "write" || request.type === "write");
+}
+
+/** The ranges of one owner are sorted, and do not overlap. */
+function leavesFree(ranges: readonly LockedRange[], { begin, end, type }: LockedRange): boolean {
+  let [at, high] = [0, ranges.length];
+  while (at < high) {
+    const middle = (at + high) >>> 1;
+    if ((ranges[middle] as LockedRange).end < begin) at = middle + 1;
+    else high = middle;
+  }
+  for (let range = ranges[at]; range !== undefined && range.begin <= end; range = ranges[++at])
+    if (range.end >= begin && (type === "write" || range.type === "write")) return false;
+  return true;
 }
 
 function conflictIn({ owned }: FileLocks, request: LockRequest): HeldLock | null {

@@ -58,6 +58,10 @@ export class Sharing {
   /** False until the client has claimed the shard of the key on its present connection. */
   hears: (client: ClientId, key: LeaseKey) => boolean = () => true;
 
+  constructor() {
+    this.locks.delegateOf = (file) => this.delegations.holderOf(file);
+  }
+
   /** `send` brings the recall of a lease or a stake to its mount. */
   recallBy(send: LeaseTable["onRecall"]): void {
     this.leases.onRecall = (client, recall) => (isStandIn(client) ? this.stakes.recallStandIn(client, recall) : send(client, recall));

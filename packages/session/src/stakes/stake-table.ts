@@ -8,7 +8,7 @@
  *  1. A file has stakes only while its stand-in has the lease. No two of them have a common byte.
  *  2. No request of a recalled stake waits. So the end of a stake never waits for another one.
  */
-import { isSlotKey, OwnedRanges, RecentMap } from "@cfs/core";
+import { assert, isSlotKey, OwnedRanges, RecentMap } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, LeaseKey, Recall } from "@cfs/core";
 import type { Inode, StakeAnswer, StakeRequest } from "@cfs/namespace";
 import type { LeaseTable, LeaseWait } from "../leases/lease-table.ts";
@@ -224,9 +224,11 @@ export class StakeTable {
     { offsetBytes, lengthBytes, recordBytes, strideBytes, count }: StakeRequest & { readonly kind: "stake" },
     freeEndBytes: number,
   ): number {
-    const { ranges } = stake.file;
+    const { ranges, standIn, ino } = stake.file;
+    assert(this.#leases.held(standIn, ino) === "write", "bytes are granted only while their stand-in has the lease");
     const [before, countMax] = [ranges.countOf(stake), recordBytes === 0 ? 0 : Math.min(count, forecastRecordsMax)];
-    ranges.tryAdd(stake, offsetBytes, offsetBytes + lengthBytes);
+    const wereFree = ranges.tryAdd(stake, offsetBytes, offsetBytes + lengthBytes);
+    assert(wereFree, "granted bytes lie in no other stake");
     let grantedCount = 0;
     for (let at = offsetBytes; grantedCount < countMax; at += strideBytes, grantedCount++)
       if (at + recordBytes > freeEndBytes || !ranges.tryAdd(stake, at, at + recordBytes)) break;
