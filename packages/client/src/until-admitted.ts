@@ -15,8 +15,8 @@ const leaseWaitMs = 12_000;
 /** The server was there a moment ago: another one of its cluster may take over. */
 const failOverMs = 5_000;
 /**
- * A grace period begins after the election, and lasts up to eight times longer on a busy server, as
- * after a power cut. This is still shorter than the patience of the mounting process.
+ * A grace period begins after the election, and lasts longer on a busy server, as after a power
+ * cut: up to 93 s on one of 0.4.0. This is still shorter than the patience of the mounting process.
  */
 const graceWaitMs = 120_000;
 

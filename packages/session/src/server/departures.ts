@@ -270,10 +270,7 @@ export class Departures {
 
   /** Clients from before the start that did not come back in time hold nobody up any more. */
   #suspendLate(): void {
-    const nowMs = this.#judgedMs;
-    for (const [clientId, untilMs] of [...this.#table.returning]) {
-      if (nowMs >= untilMs) this.#suspend(clientId, "this client did not reach all servers in time");
-    }
+    for (const clientId of this.#table.late) this.#suspend(clientId, "this client did not reach all servers in time");
   }
 
   /** Looks for no further clients. */

@@ -14,13 +14,24 @@ type SessionTableParts = Pick<SessionLinkParts, "clock" | "sharing">;
 
 /** A mount whose leases have ended searches for the coordinator, and finds it within this time. */
 const followMs = 5_000;
+/**
+ * Load stretches the wait for a session, but only so far. All other mounts wait meanwhile, and one
+ * that comes later is only suspended.
+ */
+const expectedMsMax = 3 * returnMs;
+
+/** Others wait for the session since then, and for so long if the server has no load. */
+interface Expected {
+  readonly sinceMs: number;
+  readonly limitMs: number;
+}
 
 export class SessionTable {
   readonly #parts: SessionTableParts;
   readonly #active: Map<ClientId, ActiveSession> = new Map();
-  /** On the coordinator: sessions that have not come to it yet, and until when others wait. */
-  readonly #returning: Map<ClientId, number> = new Map();
-  readonly returning: ReadonlyMap<ClientId, number> = this.#returning;
+  /** On the coordinator: sessions that have not come to it yet. */
+  readonly #returning: Map<ClientId, Expected> = new Map();
+  readonly returning: ReadonlyMap<ClientId, unknown> = this.#returning;
   /** On the coordinator: hellos that fit beside the others, while the log gets their records. */
   readonly entering: Map<ClientId, Neighbour> = new Map();
 
@@ -55,8 +66,19 @@ export class SessionTable {
       this.#forgottenMs = Math.max(this.#forgottenMs, heardMs);
       this.#active.delete(clientId);
     }
-    const untilMs = clock.monotonicMs() + (isPatient ? returnMs : followMs) * stretchOf(clock);
-    for (const clientId of clientIds) if (!this.has(clientId)) this.#returning.set(clientId, untilMs);
+    const expected = { sinceMs: clock.monotonicMs(), limitMs: isPatient ? returnMs : followMs };
+    for (const clientId of clientIds) if (!this.has(clientId)) this.#returning.set(clientId, expected);
+  }
+
+  /** The expected sessions for which nobody has to wait any longer. */
+  get late(): ClientId[] {
+    return [...this.#returning].flatMap(([clientId, expected]) => (this.#isLate(expected) ? clientId : []));
+  }
+
+  /** By the load of this moment. That of the start says little, because every start is slow. */
+  #isLate({ sinceMs, limitMs }: Expected): boolean {
+    const { clock } = this.#parts;
+    return clock.monotonicMs() - sinceMs >= Math.min(limitMs * stretchOf(clock), expectedMsMax);
   }
 
   resign(): void {
@@ -123,7 +145,7 @@ export class SessionTable {
       const flushes = hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null);
       return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs(active)) };
     });
-    return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
+    return [...known, ...[...this.#returning].map(([clientId, expected]) => notBackYet(clientId, !this.#isLate(expected)))];
   }
 
   /** False if the client was not expected. */
