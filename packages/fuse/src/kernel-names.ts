@@ -15,6 +15,7 @@ import type { Awaitable, Entry, HandOver, Vfs } from "@cfs/vfs";
 import type { KernelSizes } from "./kernel-sizes.ts";
 import { NameExpiry, type NameExpiryParts } from "./name-expiry.ts";
 import { type NameRecord, NameTable, tableBytesDefault } from "./name-table.ts";
+import { Restarts, type Verdict } from "./restarts.ts";
 import { blindMsMax } from "./walk-gate.ts";
 
 export interface KernelNamesParts extends NameExpiryParts {
@@ -51,6 +52,7 @@ function expiresLoosely(kernelRelease: string): boolean {
 }
 
 export class KernelNames {
+  readonly restarts: Restarts;
   readonly #parts: KernelNamesParts;
   /** Null where no name is ever expired. */
   readonly #tracked: { readonly table: NameTable; readonly expiry: NameExpiry } | null = null;
@@ -63,13 +65,14 @@ export class KernelNames {
   constructor(parts: KernelNamesParts, options: KernelNamesOptions) {
     const mayChangeElsewhere = parts.vfs.lookupCount !== undefined;
     this.#parts = parts;
+    this.restarts = new Restarts(parts.clock);
     this.#mayCacheUntracked = !mayChangeElsewhere || options.isAlone;
     this.#isAlone = options.isAlone;
     this.#seesThreads = options.seesThreads;
     this.#expiresLoosely = expiresLoosely(options.kernelRelease) && !options.isAlone;
     if (!mayChangeElsewhere || !options.canExpire) return;
     const table = new NameTable(options.tableBytes, parts.handOver?.map(handOverAreas.names, tableBytesDefault).memory);
-    this.#tracked = { table, expiry: new NameExpiry(parts, table) };
+    this.#tracked = { table, expiry: new NameExpiry(parts, table, () => this.restarts.nextStep()) };
     // The times of inherited names are those of another clock.
     if (!table.isUnused) this.#tracked.expiry.cachedUntil(parts.clock.monotonicMs() + (options.seesThreads ? presentMsMax : blindMsMax));
   }
@@ -85,11 +88,18 @@ export class KernelNames {
     return this.attributes(entryMs === validity.entryMs ? entry : { attributes, validity: { ...validity, entryMs } });
   }
 
-  /** The same for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
+  /** Whether a LOOKUP may answer with the entry: see restarts.ts. */
+  judge(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Verdict {
+    if (this.#mayCacheUntracked || name === "." || name === ".." || entry.attributes.ino < 0) return "found";
+    return this.restarts.judge(directory, name, entry, threadId, this.#tracked?.expiry.stalledNamesOf(entry.attributes.ino) ?? []);
+  }
+
+  /** As `present`, for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
   found(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
     if (entry.attributes.ino < 0 && directory > 0) return this.#folder(directory, name, entry, threadId);
     if (name === "." || name === ".." || entry.attributes.ino < 0) return this.attributes(entry);
     const shown = this.present(directory, name, entry, threadId);
+    this.restarts.found(directory, name, shown, threadId);
     if (shown.validity.entryMs > 0 && (this.#parts.vfs.lookupCount?.(entry.attributes.ino) ?? 0) > 1)
       this.#noteUnlockedReply(threadId, directory, name);
     return shown;
@@ -111,11 +121,13 @@ export class KernelNames {
   attributes(entry: Entry): Entry {
     this.#parts.sizes.told(entry.attributes.ino, entry.attributes.sizeBytes);
     const gate = this.#tracked?.expiry.gateOf(entry.attributes.ino) ?? null;
+    if (gate === null) this.restarts.told(entry);
     return gate === null ? entry : { attributes: entry.attributes, validity: { ...entry.validity, attributesMs: 0 } };
   }
 
   /** Delays the reply to a GETATTR that arrives at a closed gate. */
   gated(ino: InodeNumber, threadId: number, result: Awaitable<Entry>): Awaitable<Entry> {
+    this.restarts.checked(ino, threadId);
     const gate = this.#tracked?.expiry.gateOf(ino) ?? null;
     if (gate === null) return result;
     return Promise.resolve(result).then(async ({ attributes, validity }) => {

@@ -12,6 +12,7 @@ import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import type { Invalidator } from "./invalidate.ts";
 import type { NameRecord, NameTable } from "./name-table.ts";
+import type { KnownName } from "./restarts.ts";
 import { WalkGate } from "./walk-gate.ts";
 
 export interface NameExpiryParts {
@@ -28,6 +29,8 @@ interface Job {
   /** Resolves when the names have expired, or the gate is closed. */
   readonly safe: PromiseWithResolvers<void>;
   gate: WalkGate | null;
+  /** When the gate was closed, in the steps of restarts.ts. */
+  gateStep: number;
   /** It has a thread, or needs none at the moment. */
   isRunning: boolean;
   hasProgressed: boolean;
@@ -52,6 +55,7 @@ const threadsMax = 4_096;
 export class NameExpiry {
   readonly #parts: NameExpiryParts;
   readonly #table: NameTable;
+  readonly #nextStep: () => number;
   readonly #jobs: Map<InodeNumber, Job> = new Map();
   /** The jobs without a gate. */
   readonly #watched: Set<Job> = new Set();
@@ -62,7 +66,8 @@ export class NameExpiry {
   #hasProgressed = false;
   #isWatching = false;
 
-  constructor(parts: NameExpiryParts, table: NameTable) {
+  constructor(parts: NameExpiryParts, table: NameTable, nextStep: () => number) {
+    this.#nextStep = nextStep;
     this.#parts = parts;
     this.#table = table;
   }
@@ -74,6 +79,16 @@ export class NameExpiry {
 
   gateOf(directory: InodeNumber): WalkGate | null {
     return this.#jobs.size === 0 ? null : (this.#jobs.get(directory)?.gate ?? null);
+  }
+
+  /** The holder of a directory's lock still uses these names, although their lease has gone. */
+  stalledNamesOf(ino: InodeNumber): readonly KnownName[] {
+    if (this.#jobs.size === 0) return [];
+    return this.#table.ownedBy(ino).flatMap((record) => {
+      const job = this.#jobs.get(this.#table.directoryOf(record));
+      const isStalled = job?.gate && job.directory !== ino && this.#table.isExpiring(record);
+      return isStalled ? { directory: job.directory, name: this.#table.nameOf(record), step: job.gateStep } : [];
+    });
   }
 
   cachedUntil(endMs: number): void {
@@ -104,7 +119,15 @@ export class NameExpiry {
   #jobOf(directory: InodeNumber, seesThreads: boolean): Job {
     const known = this.#jobs.get(directory);
     if (known !== undefined) return known;
-    const job: Job = { directory, records: [], safe: Promise.withResolvers(), gate: null, isRunning: true, hasProgressed: true };
+    const job: Job = {
+      directory,
+      records: [],
+      safe: Promise.withResolvers(),
+      gate: null,
+      gateStep: 0,
+      isRunning: true,
+      hasProgressed: true,
+    };
     this.#jobs.set(directory, job);
     // Such a request holds the lock as a rule, so a timer would only confirm the stall.
     if (seesThreads && this.#parts.hasRequestIn(directory)) this.#closeGate(job);
@@ -170,6 +193,7 @@ export class NameExpiry {
   #closeGate(job: Job): void {
     const { clock, invalidator, isWalkingPath, hasRequestIn } = this.#parts;
     this.#watched.delete(job);
+    job.gateStep = this.#nextStep();
     job.gate = new WalkGate({ clock, isWalkingPath, hasOtherRequest: () => hasRequestIn(job.directory) }, this.#namesEndMs);
     invalidator.invalidate({ kind: "attributes", ino: job.directory }).then(job.safe.resolve, job.safe.resolve);
   }

@@ -9,7 +9,7 @@
  * flush at the end of the turn in which they settle.
  * Source: Documentation/filesystems/fuse of the kernel, and its fs/fuse/dev.c for INTERRUPT.
  */
-import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
+import { CfsError, ChurnMap, type Clock, errnoByCode, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
 import { idsOf } from "./callers.ts";
@@ -321,7 +321,8 @@ export class FuseSession {
     const operation = operations[code];
     const opened = this.#replies.opened;
     const made = this.#kept?.begin(offset) ?? null;
-    if (this.#options.trace) this.#trace(operation?.name ?? `opcode ${code}`);
+    const name = operation?.name ?? `opcode ${code}`;
+    if (this.#options.trace) this.#trace(name);
     try {
       if (operation !== undefined && this.#state === "serving") {
         this.#counts[code] = (this.#counts[code] as number) + 1;
@@ -334,7 +335,7 @@ export class FuseSession {
       }
     } catch (reason) {
       if (this.#replies.opened !== opened) this.#replies.retract();
-      this.#fail(request.uniqueLow, request.uniqueHigh, code, operation?.name ?? `opcode ${code}`, reason);
+      this.#fail({ low: request.uniqueLow, upper: request.uniqueHigh, name, threadId: request.pid }, code, reason);
     }
   }
 
@@ -423,7 +424,7 @@ export class FuseSession {
       reply(this.#replies, pending.low, pending.upper, value);
     } catch (reason) {
       if (this.#replies.opened !== opened) this.#replies.retract();
-      this.#fail(pending.low, pending.upper, 0, pending.name, reason);
+      this.#fail(pending, 0, reason);
     }
     this.#scheduleFlush();
   }
@@ -431,7 +432,7 @@ export class FuseSession {
   #rejected(pending: Pending, reason: unknown): void {
     if (pending.isAnswered) return;
     this.#take(pending);
-    this.#fail(pending.low, pending.upper, 0, pending.name, reason);
+    this.#fail(pending, 0, reason);
     this.#scheduleFlush();
   }
 
@@ -464,14 +465,12 @@ export class FuseSession {
     if (this.#state !== "ended") this.#replies.flush();
   }
 
-  #fail(low: number, upper: number, code: number, name: string, reason: unknown): void {
+  #fail({ low, upper, name, threadId }: Pick<Pending, "low" | "upper" | "name" | "threadId">, code: number, reason: unknown): void {
     const number = errnoOf(reason);
     if (number === null) this.#logDefect(name, reason);
-    if (unanswered.has(code)) {
-      this.#malformed++;
-      return;
-    }
-    this.#replies.error(low, upper, number ?? errno.EIO);
+    if (number === errnoByCode.STALE_HANDLE) this.#context.names.restarts.failed(threadId);
+    if (unanswered.has(code)) this.#malformed++;
+    else this.#replies.error(low, upper, number ?? errno.EIO);
   }
 
   #onRefused(low: number, upper: number, number: number): void {

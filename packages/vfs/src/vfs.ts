@@ -17,6 +17,8 @@ export interface Caller {
   readonly gid: number;
   readonly pid: number;
   readonly groups: readonly number[] | null;
+  /** For a lookup: the inode stays for some seconds, also if another mount deletes it. */
+  readonly keepsFound?: boolean;
 }
 
 export interface Time {
@@ -323,7 +325,7 @@ export interface Vfs {
   /** The root and every inode of which the front end's kernel holds lookups. */
   knownToKernel(): readonly InodeNumber[];
   /** With an inode, a quota of a directory around it takes the place of the file system. */
-  statistics(ino?: InodeNumber): Awaitable<FileSystemStatistics>;
+  statistics(ino?: InodeNumber, pid?: number): Awaitable<FileSystemStatistics>;
   /**
    * Returns when all that was answered so far is durable: for a front end that promises it of each
    * change. It leaves out the changes of dark shards on which the scope does not depend.

@@ -31,8 +31,24 @@ function lookup(context: Context, request: Request): void {
   const caller = context.caller(request);
   if (vfs.lacksName(ino, name, caller))
     context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
-  else
-    context.answerAs(request, vfs.lookup(ino, name, caller, true), (entry) => names.found(ino, name, entry, pid), replyEntry, forgetEntry);
+  else {
+    const found = vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, true);
+    const judged = (entry: Entry): Awaitable<Entry> => judgeFound(context, ino, name, entry, pid);
+    context.answer(request, found instanceof Promise ? found.then(judged) : judged(found), replyEntry, forgetEntry);
+  }
+}
+
+function judgeFound(context: Context, directory: InodeNumber, name: Name, entry: Entry, threadId: number): Awaitable<Entry> {
+  const { names } = context;
+  // Only the checks of rights tell one call from the next.
+  const verdict = context.hasDefaultPermissions ? names.judge(directory, name, entry, threadId) : "found";
+  if (verdict === "found") return names.found(directory, name, entry, threadId);
+  forgetLookups(context, entry.attributes.ino, 1);
+  if (verdict === "missing") throw new CfsError("NOT_FOUND", `another mount has just renamed the source to ${name}`);
+  // This invalidation takes no lock, so the reply may wait for it.
+  return context.invalidate({ kind: "attributes", ino: directory }).then(() => {
+    throw new CfsError("STALE_HANDLE", `another mount has renamed inode ${entry.attributes.ino} to ${name} during this call`);
+  });
 }
 
 function answerNewName(context: Context, request: Request, name: Name, made: Awaitable<Entry>): void {
@@ -103,6 +119,7 @@ function renameAt(context: Context, request: Request, namesAt: number, flags: nu
   const name = request.name(namesAt);
   const newName = request.name(request.next);
   const [parent, newParent] = [request.ino, request.inode(0)];
+  context.names.restarts.renames(request.pid);
   const done = context.vfs.rename(parent, name, newParent, newName, flags, context.caller(request));
   const moveNames = (): void => context.names.renamed(parent, name, newParent, newName, (flags & renameExchange) !== 0);
   context.answerAs(request, done, moveNames, replyEmpty, null);

@@ -26,6 +26,9 @@ export interface ReferencesParts {
 
 /** As a rule, the kernel has forgotten a file long before this time after its unlink. */
 const pruneAfterMs = 1_000;
+/** No request shows the end of a call, so what its lookups have found stays for this time. */
+const keptMs = 5_000;
+const keptMax = 1_024;
 
 export class References {
   readonly #state: PartialState;
@@ -37,6 +40,8 @@ export class References {
   #isPruneDue = false;
   readonly #lookups: CountTable;
   readonly #open: Map<InodeNumber, number> = new Map();
+  /** Inodes that count as open for a call, the oldest first, with what cancels their timers. */
+  readonly #kept: Map<InodeNumber, () => void> = new Map();
   /** Open files that the server knows of, because their lease was given back meanwhile. */
   readonly #reported: Set<InodeNumber> = new Set();
   /** Unused orphans whose reaps would break up a series of unlinks across shards. */
@@ -144,6 +149,36 @@ export class References {
     this.#closed(ino);
   }
 
+  /**
+   * Inside a step that has found the inode. It counts as open for a while, so the rest of the call
+   * can use it even without a name, as on a local disk. No other mount waits for that.
+   */
+  keep(ino: InodeNumber): void {
+    this.addOpen(ino);
+    this.#stopKeeping(ino);
+    this.#kept.set(
+      ino,
+      this.#clock.after(keptMs, () => this.#stopKeeping(ino), "loose"),
+    );
+    // A reap is a command, which must not begin inside this step.
+    if (this.#kept.size > keptMax) this.#clock.after(0, () => this.#keepAtMost(keptMax), "loose");
+  }
+
+  #keepAtMost(count: number): void {
+    for (const ino of this.#kept.keys()) {
+      if (this.#kept.size <= count) return;
+      this.#stopKeeping(ino);
+    }
+  }
+
+  #stopKeeping(ino: InodeNumber): void {
+    const cancel = this.#kept.get(ino);
+    if (cancel === undefined) return;
+    cancel();
+    this.#kept.delete(ino);
+    this.removeOpen(ino);
+  }
+
   /** No file is reaped until the result is called. */
   holdReaps(): () => void {
     const closes: InodeNumber[] = (this.#heldCloses = []);
@@ -176,6 +211,7 @@ export class References {
 
   /** At the end of the session: nobody needs anything any more. */
   reapAll(): void {
+    this.#keepAtMost(0);
     for (const ino of [...this.#state.orphans]) this.#commands.reap(ino);
   }
 

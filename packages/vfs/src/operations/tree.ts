@@ -115,16 +115,20 @@ export class Tree {
 
   lookup(parent: InodeNumber, name: Name, caller: Caller, isForKernel = false, dark?: Remote["dark"]): Awaitable<Entry> {
     return this.#attempts.run(() =>
-      dark?.isEmpty === false
-        ? this.#lookUpBeside(dark, parent, name, caller)
-        : this.#counted(this.find(parent, name, caller, isForKernel)),
+      dark?.isEmpty === false ? this.#lookUpBeside(dark, parent, name, caller) : this.#lookUp(parent, name, caller, isForKernel),
     );
+  }
+
+  #lookUp(parent: InodeNumber, name: Name, caller: Caller, mayLag: boolean): Entry {
+    const inode = this.find(parent, name, caller, mayLag);
+    if (caller.keepsFound === true) this.#references.keep(inode.ino);
+    return this.#counted(inode);
   }
 
   /** See `Vfs.lookup`. A kernel that knows the directory only asks again, and holds no lock. */
   #lookUpBeside(dark: NonNullable<Remote["dark"]>, parent: InodeNumber, name: Name, caller: Caller): Entry {
     try {
-      return this.#counted(this.find(parent, name, caller, true));
+      return this.#lookUp(parent, name, caller, true);
     } catch (reason) {
       if (!(reason instanceof NotLeased) || !dark.has(reason.ino) || name === "..") throw reason;
       if (this.#state.dirent(parent, name)?.kind !== "directory" || this.#references.lookupCount(reason.ino) > 0) throw reason;
