@@ -130,6 +130,7 @@ ${textOf("deploy/package/removing.sh")}
 %dir /etc/cfs
 /usr/bin/cfs
 /usr/sbin/mount.fuse.cfs
+/usr/sbin/umount.fuse.cfs
 /usr/lib/cfs
 /usr/lib/systemd/system/*
 /usr/share/cfs

@@ -60,6 +60,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   version: async () => (await import("./commands/version.ts")).versionCommand,
   reference: async () => (await import("./commands/reference.ts")).referenceCommand(commandTree),
   "mount-helper": async () => (await import("./commands/mount-helper.ts")).mountHelperCommand,
+  "umount-helper": async () => (await import("./commands/umount-helper.ts")).umountHelperCommand,
 };
 
 /** If `word` names a command, the others are only names, which no alias may take. */

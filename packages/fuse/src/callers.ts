@@ -21,7 +21,7 @@ function isOurProc(): boolean {
   return isProcOfOurNamespace;
 }
 
-function readProc(thread: number | "self", file: "status" | "stack"): string | null {
+function readProc(thread: number | "self", file: string): string | null {
   try {
     return readFileSync(`/proc/${thread}/${file}`, "latin1");
   } catch {
@@ -47,6 +47,12 @@ export function idsOf(threadId: number): { readonly uid: number; readonly gid: n
   const idOf = (name: string): number =>
     Number(new RegExp(`^${name}:(?:\\s+\\d+){3}\\s+(\\d+)$`, "m").exec(status ?? "")?.[1] ?? unnamedId);
   return status === null ? null : { uid: idOf("Uid"), gid: idOf("Gid") };
+}
+
+/** The arguments of the thread's process. Null if it runs another program, or cannot be seen. */
+export function argumentsOf(threadId: number, program: string): readonly string[] | null {
+  if (threadId <= 0 || !isOurProc() || readProc(threadId, "comm") !== `${program}\n`) return null;
+  return readProc(threadId, "cmdline")?.split("\0").slice(1) ?? null;
 }
 
 /** Bits of capabilities(7). */

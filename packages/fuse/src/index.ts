@@ -11,4 +11,5 @@ export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";
 export { KeptRequests } from "./kept-requests.ts";
+export { argumentsOf } from "./callers.ts";
 export { typeBitsByKind } from "./protocol.ts";

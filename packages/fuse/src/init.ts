@@ -99,6 +99,7 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
     "hasExpireOnly",
     "directIoAllowMmap",
     "hasResend",
+    "hasSyncfs",
   ];
   if (wish.writebackCache) flags.push("writebackCache");
   else flags.push("posixLocks", "flockLocks");

@@ -113,6 +113,7 @@ export const initFlag = {
   hasResend: 39,
   allowIdmap: 40,
   requestTimeout: 42,
+  hasSyncfs: 44,
 } as const;
 
 export type InitFlagName = keyof typeof initFlag;

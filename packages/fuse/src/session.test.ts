@@ -30,6 +30,16 @@ describe("INIT", () => {
     expect(begin({ writebackCache: true }).session.negotiated?.flags).toContain("writebackCache");
   });
 
+  test("asks for syncfs where the kernel offers it", async () => {
+    const kernel = new MemoryKernel();
+    const session = new FuseSession({ vfs: new TreeVfs(), device: kernel, clock: systemClock(), logger: silentLogger });
+    endLater(session);
+    session.start();
+    kernel.send({ opcode: opcode.init, unique: 2, body: body([4, 7], [4, 47], [4, 0], [4, 2 ** 30], [4, 2 ** 12], Buffer.alloc(44)) });
+    expect((await session.ready).flags).toContain("hasSyncfs");
+    expect(kernel.reply(2).body.readUInt32LE(32)).toBe(2 ** 12);
+  });
+
   test("refuses a kernel that is too old", () => {
     const kernel = new MemoryKernel();
     const session = new FuseSession({ vfs: new TreeVfs(), device: kernel, clock: systemClock(), logger: silentLogger });

@@ -23,6 +23,7 @@ import type { MountOptions } from "./mount.ts";
 import { Passthrough } from "./passthrough.ts";
 import { isHeldMount, noHistory, workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
+import { withSyncingPrograms } from "./syncing-programs.ts";
 import { TakeOver } from "./take-over.ts";
 import { tenantDepth } from "./tenant-paths.ts";
 import { WorkerControl } from "./worker-control.ts";
@@ -87,8 +88,9 @@ export async function startWorker(
   const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
   const { shown, browsing, passthrough } = await shownVfs(connected, clock, config, supervision?.handOver);
   const [device, kept] = [takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true }), takeOver?.requests];
+  const served = tracedVfs(withSyncingPrograms({ vfs: shown, clock, writeBack: () => remote.onFlush() }));
   const session = new FuseSession(
-    { vfs: tracedVfs(shown), device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
+    { vfs: served, device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
     { ...fuseOptions(config, connected), passthrough: passthrough !== null },
   );
   vfs.load.hints = session;

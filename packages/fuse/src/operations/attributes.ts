@@ -149,7 +149,7 @@ const replyStatistics: ReplyWith<FileSystemStatistics> = (replies, low, upper, s
 };
 
 function statistics(context: Context, request: Request): void {
-  context.answer(request, context.vfs.statistics(request.ino), replyStatistics, undoNothing);
+  context.answer(request, context.vfs.statistics(request.ino, request.pid), replyStatistics, undoNothing);
 }
 
 function syncAll(context: Context, request: Request): void {
