@@ -75,7 +75,7 @@ class Run:
 class Process:
     def __init__(self, run, rank):
         self.run, self.rank, self.top = run, rank, run.paths[run.mount_of(rank)]
-        self.tools = Tools(f"{self.top}/scratch-{rank}", "unasked-size" in run.without)
+        self.tools = Tools(f"{self.top}/scratch-{rank}")
         self.shelf = [ShelfFile(index, self, run) for index in range(len(PERIODS))]
 
     def open(self, name):

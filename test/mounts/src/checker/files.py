@@ -6,7 +6,7 @@ can hide the fault of another: a `stat` refreshes a size, and a direct write dro
 import os
 from contextlib import contextmanager
 from oracle import Wrong, content, describe, first_wrong_byte
-from ways import BLOCK_BYTES, FILE_BYTES_MAX, LOCKS, READS, SIZES, is_refusal
+from ways import BLOCK_BYTES, FILE_BYTES_MAX, LOCKS, READS, READS_BY_KNOWN_SIZE, SIZES, is_refusal
 
 WRITES = ["pwrite", "write-only", "splice", "aio", "map"]
 # A local disk loses direct writes beside a dirty map, and asynchronous ones beside any dirty page.
@@ -39,7 +39,7 @@ class SharedFile:
 
     def begin(self, process, ledger):
         self.process, self.ledger, self.file = process, ledger, process.open(self.name)
-        # The largest size that a `stat` of this process has shown.
+        # The largest size that a stat or a lock of this process has made sure of.
         self.known_size = 0
 
     def step(self):
@@ -67,9 +67,13 @@ class SharedFile:
         return size
 
     def read(self, way, offset, length):
+        if way in READS_BY_KNOWN_SIZE and self.sizes and self.process.chance.random() < 0.5:
+            self.check_size(self.process.chance.choice(self.sizes))
         self.process.does(f"read by {way}", self, f"{length} bytes at {offset}")
         with self.ledger.guard:
             size_min, write_count = self.ledger.size_min, self.ledger.write_count
+        if way in READS_BY_KNOWN_SIZE:
+            size_min = self.known_size
         found = self.file.read(way, offset, length, self.known_size)
         if self.ledger.write_count > write_count:
             self.process.count("read beside a write")
@@ -82,8 +86,12 @@ class SharedFile:
     @contextmanager
     def locked(self, cell, offset, length):
         self.process.does(f"lock by {self.lock}", self, f"{length} bytes at {offset}")
+        self.known_size = self.ledger.size_min
         with self.file.locked(self.lock, offset, length):
             with self.ledger.guard:
+                # The last holder may have written these bytes during the wait.
+                if length and self.ledger.done[cell]:
+                    self.known_size = max(self.known_size, offset + length)
                 holder, self.ledger.holder[cell] = self.ledger.holder[cell], self.process.rank + 1
             try:
                 if holder:

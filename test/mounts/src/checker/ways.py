@@ -11,7 +11,8 @@ FILE_BYTES_MAX = 16 << 20
 PIPE_BYTES = 32 << 10
 
 READS = ["pread", "direct", "map", "new-map", "private-map", "sendfile", "splice", "copy", "aio", "aio-direct"]
-# The kernel ends these at the size in its inode, and does not ask the mount first.
+# The kernel ends these at the size in its inode, and does not ask the mount first. That size is
+# only sure after a stat or a lock.
 READS_BY_KNOWN_SIZE = ["sendfile", "splice", "copy", "aio", "aio-direct"]
 SIZES = ["fstat", "stat", "lseek"]
 LOCKS = ["fcntl", "ofd", "flock"]
@@ -31,8 +32,7 @@ def call(function, *numbers):
 class Tools:
     """What one process needs for all its files."""
 
-    def __init__(self, scratch_path, asks_size_first):
-        self.asks_size_first = asks_size_first
+    def __init__(self, scratch_path):
         self.pipe_out, self.pipe_in = os.pipe()
         self.memory = memoryview(mmap.mmap(-1, 2 << 20))
         self.scratch = os.open(scratch_path, os.O_RDWR | os.O_CREAT)
@@ -82,12 +82,10 @@ class OpenFile:
         return os.fstat(self.fd()).st_size if way == "fstat" else os.lseek(self.fd(), 0, os.SEEK_END)
 
     def read(self, way, offset, length, known_size=0):
-        """The caller knows that the file has `known_size` bytes, and has seen that on this mount."""
+        """The kernel of this mount knows that the file has `known_size` bytes."""
         if way.endswith("map"):
             end = offset + length
             return self.read_map(way, offset, length if end <= known_size else min(end, self.size("fstat")) - offset)
-        if self.tools.asks_size_first and way in READS_BY_KNOWN_SIZE:
-            self.size("fstat")
         if way.endswith("direct"):
             return self.read_direct(way, offset, length)
         found = b""
