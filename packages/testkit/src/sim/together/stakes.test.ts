@@ -281,8 +281,10 @@ test.each(Object.keys(faults))("each call sees the open writes of all mounts; fa
   await expect(meetAll(await WaitBed.open(), fault)).resolves.toBeUndefined();
 });
 
-test.each(Object.entries(plantedStakeBugs))("the planted bug %s is noticed", async (_, bug) => {
-  await expect(meetAll(await WaitBed.open({ bug }), "none")).rejects.toThrow(/wrong (bytes|size)/);
+test.each(Object.entries(plantedStakeBugs))("the planted bug %s is noticed", async (name, bug) => {
+  // The server's own assertion stops this one before a byte is wrong.
+  const finding = name === "leaseBesideStakes" ? /their stand-in has the lease/ : /wrong (bytes|size)/;
+  await expect(meetAll(await WaitBed.open({ bug }), "none")).rejects.toThrow(finding);
 });
 
 test("so is a kernel that keeps the pages of a write", async () => {
