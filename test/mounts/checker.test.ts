@@ -48,7 +48,8 @@ async function kill(cluster: NodeCluster, turn: number): Promise<void> {
   else await node.end("SIGKILL").then(() => cluster.restart(node));
 }
 
-async function check(cluster: NodeCluster): Promise<void> {
+/** Returns what has gone wrong, or null. */
+async function check(cluster: NodeCluster): Promise<string | null> {
   const env = cluster.environment;
   const paths = cluster.mounts.map(({ path }) => join(path, "work"));
   await mkdir(join(paths[0] ?? "", "tight"), { recursive: true });
@@ -69,7 +70,7 @@ async function check(cluster: NodeCluster): Promise<void> {
     else if (checker.hasKills && roundCount % roundsBetweenKills === 1) await kill(cluster, killCount++);
   }
   const [code] = (await ended) as [number | null];
-  if (code !== 0) throw new Error(`the checker has failed with CFS_CRASH_SEED=${seed}:\n${findings}`);
+  return code === 0 ? null : `the checker has failed with CFS_CRASH_SEED=${seed}:\n${findings}`;
 }
 
 describe.skipIf(whySkipped("the checker") !== null)("a read returns what was written", { timeout }, () => {
@@ -86,6 +87,7 @@ describe.skipIf(whySkipped("the checker") !== null)("a read returns what was wri
   test("on four mounts", () =>
     withNodes({ nodes: checker.serverCount, drives: checker.serverCount === 1 ? 3 : 2 }, async (cluster) => {
       for (const name of ["m0", "m1", "m2", "m3"]) await (checker.hasNamespaces ? mountInNamespace(cluster, name) : cluster.mount(name));
-      await check(cluster);
+      const findings = await check(cluster);
+      expect(findings === null, findings ?? "").toBe(true);
     }));
 });

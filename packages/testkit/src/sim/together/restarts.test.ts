@@ -50,6 +50,7 @@ describe("a file that another mount replaces after each lookup", () => {
         () => replace(there),
       );
       await call(here);
+      expect(await there.readFile("d/file")).toEqual(text);
     }),
   );
 
