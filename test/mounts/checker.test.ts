@@ -51,9 +51,9 @@ async function kill(cluster: NodeCluster, turn: number): Promise<void> {
 /** Returns what has gone wrong, or null. */
 async function check(cluster: NodeCluster): Promise<string | null> {
   const env = cluster.environment;
-  const paths = cluster.mounts.map(({ path }) => join(path, "work"));
+  const paths = cluster.mounts.map(({ path }) => join(path, "checked"));
   await mkdir(join(paths[0] ?? "", "tight"), { recursive: true });
-  await cluster.cfsMust(["admin", "quota", "set", "/work/tight", "--bytes", "768K", "--server", cluster.nodes[0]?.address ?? ""]);
+  await cluster.cfsMust(["admin", "quota", "set", "/checked/tight", "--bytes", "768K", "--server", cluster.nodes[0]?.address ?? ""]);
   const hogCount = checker.hasHog ? 2 * availableParallelism() : 0;
   for (let count = 0; count < hogCount; count++) spawn("sh", ["-c", "while :; do :; done"], { env, stdio: "ignore" });
 

@@ -94,7 +94,7 @@ export class KernelNames {
     return this.restarts.judge(directory, name, entry, threadId, this.#tracked?.expiry.stalledNamesOf(entry.attributes.ino) ?? []);
   }
 
-  /** As `present`, for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
+  /** `present` for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
   found(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
     if (entry.attributes.ino < 0 && directory > 0) return this.#folder(directory, name, entry, threadId);
     if (name === "." || name === ".." || entry.attributes.ino < 0) return this.attributes(entry);

@@ -60,7 +60,7 @@ export class LockTable {
   #lastStamp = 0;
   /** The session gets no lock on the file for now. Call `serveAll` when that may have ended. */
   isWithheld: (session: ClientId, file: LockedFile) => boolean = () => false;
-  /** The session that decides on the locks of the file by itself, so that this table may be wrong. */
+  /** The session that has the delegation of the file. This table may then be wrong about it. */
   delegateOf: (file: LockedFile) => ClientId | null = () => null;
 
   /** The first lock of somebody else that stands in the way (F_GETLK); null when there is none. */
