@@ -5,6 +5,7 @@
  * (drawn in native/crates/fuse/src/region.rs). Requests are valid only during `onBatch`.
  * Invariant: after `close` no handler runs, `flush` fails each reply with EBADF, and the memory stays readable.
  */
+import { setImmediate } from "node:timers/promises";
 import { assert, CfsError } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
 import type { FuseReads } from "./fuse-reads.ts";
@@ -115,6 +116,7 @@ interface DeviceBinding {
   pause(): void;
   flusher(): FuseDevice["flush"];
   notify(messages: Uint8Array): Promise<readonly number[]>;
+  notifyApart(message: Uint8Array, endsAtLock: boolean): Promise<boolean>;
   close(): void;
 }
 
@@ -238,9 +240,20 @@ export class FuseDevice {
    * Writes notifications, each beginning with its length, on a pool thread; resolves to 0 or an errno for each, in order.
    * The kernel may take page and inode locks that only the reply to another request frees: so never wait for this promise
    * before answering a request, and keep one call in flight at a time, or they could use up the pool.
+   *
+   * With `lane`, one message gets a thread of its own, and has no result. "unlessLocked" also resolves when that thread sleeps on
+   * the lock of a page.
    */
-  async notify(messages: Uint8Array): Promise<readonly number[]> {
-    return this.#binding.notify(messages);
+  async notify(messages: Uint8Array, lane?: "apart" | "unlessLocked"): Promise<readonly number[]> {
+    if (lane === undefined) return this.#binding.notify(messages);
+    try {
+      // A dirty page is locked until its WRITE is answered. The caller must see that request first.
+      if (!(await this.#binding.notifyApart(messages, lane === "unlessLocked"))) for (const _ of [1, 2]) await setImmediate();
+      return [];
+    } catch {
+      // The machine has no thread left, or the device is closed.
+      return this.#binding.notify(messages);
+    }
   }
 
   /** Idempotent, and allowed at any moment, also inside a handler. */

@@ -271,6 +271,27 @@ impl FuseDeviceBinding {
         AsyncTask::new(NotifyTask { notifier: self.poll.notifier(), messages: messages.to_vec() })
     }
 
+    /// Writes one message on a thread of its own, so that any number of them can wait. With `ends_at_lock` it also resolves when that
+    /// thread sleeps on the lock of a page. Rejects if the machine has no thread or descriptor left.
+    #[napi]
+    pub fn notify_apart<'env>(&self, env: &'env Env, message: Uint8Array, ends_at_lock: bool) -> Result<Object<'env>> {
+        self.poll.planned.notifies(&message);
+        let notifier = self.poll.notifier().map_err(|errno| Error::from_reason(format!("errno {errno}")))?;
+        let message = message.to_vec();
+        let (deferred, promise) = env.create_deferred()?;
+        std::thread::Builder::new().name("cfs-notify".into()).spawn(move || {
+            let write = move || drop(notifier.write_all(&message));
+            let has_ended = if ends_at_lock {
+                cfs_fuse::run_unless_locked(write)
+            } else {
+                write();
+                Ok(true)
+            };
+            deferred.resolve(move |_| Ok(has_ended?));
+        })?;
+        Ok(promise)
+    }
+
     /// Stops, and closes the descriptor if it is owned. Safe to call twice, and from inside `on_batch`.
     #[napi]
     pub fn close(&self) {

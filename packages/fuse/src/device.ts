@@ -24,6 +24,9 @@ export interface DeviceHandlers {
   onEnd(errno: number): void;
 }
 
+/** A thread for one message. "unlessLocked" also ends when it sleeps on the lock of a page. */
+export type NotifyLane = "apart" | "unlessLocked";
+
 export interface Device {
   readonly memory: ArrayBuffer;
   readonly layout: DeviceLayout;
@@ -31,6 +34,6 @@ export interface Device {
   pause(): void;
   resume(): void;
   flush(count: number, parts: readonly Uint8Array[]): number;
-  notify(messages: Uint8Array): Promise<readonly number[]>;
+  notify(messages: Uint8Array, lane?: NotifyLane): Promise<readonly number[]>;
   close(): void;
 }

@@ -15,7 +15,7 @@ import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import type { FuseLayout } from "@cfs/native";
 import { dropUnfinishedHandles } from "@cfs/vfs";
 import type { HandOver, Shelf, ShelfRecord } from "@cfs/vfs";
-import type { Device, DeviceHandlers } from "./device.ts";
+import type { Device, DeviceHandlers, NotifyLane } from "./device.ts";
 import { errno } from "./errno.ts";
 import { isEffectOf } from "./made-changes.ts";
 import { inHeaderBytes, opcode, outHeaderBytes, unanswered, writeInBytes } from "./protocol.ts";
@@ -196,8 +196,8 @@ export class KeptRequests implements Device {
     if (this.#isReading) this.#parts.device.resume();
   }
 
-  notify(messages: Uint8Array): Promise<readonly number[]> {
-    return this.#parts.device.notify(messages);
+  notify(messages: Uint8Array, lane?: NotifyLane): Promise<readonly number[]> {
+    return this.#parts.device.notify(messages, lane);
   }
 
   close(): void {

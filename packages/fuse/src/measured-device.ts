@@ -6,7 +6,7 @@
  * the session has pending.
  */
 import { type CallFigures, type CallGroup, ChurnMap, type Clock, errnoName } from "@cfs/core";
-import type { Device, DeviceHandlers, DeviceLayout } from "./device.ts";
+import type { Device, DeviceHandlers, DeviceLayout, NotifyLane } from "./device.ts";
 import { opcode, outHeaderBytes, unanswered } from "./protocol.ts";
 
 interface Began {
@@ -87,8 +87,8 @@ export class MeasuredDevice implements Device {
     this.#device.resume();
   }
 
-  notify(messages: Uint8Array): Promise<readonly number[]> {
-    return this.#device.notify(messages);
+  notify(messages: Uint8Array, lane?: NotifyLane): Promise<readonly number[]> {
+    return this.#device.notify(messages, lane);
   }
 
   close(): void {
