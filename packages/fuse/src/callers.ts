@@ -21,7 +21,7 @@ function isOurProc(): boolean {
   return isProcOfOurNamespace;
 }
 
-function readProc(thread: number | "self", file: "status" | "stack"): string | null {
+function readProc(thread: number | "self", file: "status" | "stack" | "syscall"): string | null {
   try {
     return readFileSync(`/proc/${thread}/${file}`, "latin1");
   } catch {
@@ -140,6 +140,33 @@ export function isCheckingRights(threadId: number): boolean {
 export function rightsInStack(stack: string): boolean | null {
   if (!stack.includes("fuse_")) return null;
   return / fuse_perm(ission|_getattr)\b/.test(stack) && !/ (fuse_getattr|vfs_getattr)/.test(stack);
+}
+
+/** Numbers of system calls, where they are known. 32-bit programs have others. */
+const calls = (
+  {
+    x64: { truncates: [77], writes: [1, 18, 20, 40, 209, 275, 296, 328], pwritev2: 328 },
+    arm64: { truncates: [46], writes: [2, 64, 66, 68, 70, 71, 76, 287], pwritev2: 287 },
+  } as Record<string, { truncates: number[]; writes: number[]; pwritev2: number }>
+)[process.arch];
+
+/** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
+function callOf(threadId: number): readonly string[] | null {
+  if (threadId <= 0 || !isOurProc()) return null;
+  for (let count = 0; count < stackReadsMax; count++) {
+    const line = readProc(threadId, "syscall");
+    if (line?.startsWith("running") !== true) return line?.split(" ") ?? null;
+  }
+  return null;
+}
+
+/** Whether the thread that has sent a truncate is inside a write, and not inside ftruncate(2). */
+export function isInWrite(threadId: number): boolean | null {
+  const number = Number(callOf(threadId)?.[0]);
+  const stack = threadId > 0 && isOurProc() ? (readProc(threadId, "stack") ?? "") : "";
+  if (/ fuse_(direct_IO|do_truncate)\b/.test(stack)) return true;
+  if (/ (fuse_setattr|notify_change)\b/.test(stack) || calls?.truncates.includes(number) === true) return false;
+  return calls?.writes.includes(number) === true ? true : null;
 }
 
 /**

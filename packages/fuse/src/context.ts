@@ -9,6 +9,7 @@ import type { Awaitable, Caller, Invalidation, Vfs, VfsWait } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
 import type { Presented } from "./encode.ts";
 import type { PagePool } from "./direntries.ts";
+import type { FailedWrites } from "./failed-writes.ts";
 import type { KernelNames } from "./kernel-names.ts";
 import type { KernelSizes } from "./kernel-sizes.ts";
 import type { ReaderCloses } from "./reader-closes.ts";
@@ -56,6 +57,7 @@ export interface Context {
   /** From now on every call fails with EIO. Null if no program may cause that. */
   readonly shutDown: (() => void) | null;
   readonly directWrites: DirectWrites;
+  readonly failedWrites: FailedWrites;
   readonly readerCloses: ReaderCloses;
   answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait?: Wait): void;
   /** The same, but `convert` gets the result first, even if the reply has to wait. */

@@ -45,7 +45,11 @@ export class DirectWrites {
     this.#waitingMax = options.waitingMax;
   }
 
-  /** The kernel reads for its page cache. */
+  mayLeavePages(ino: InodeNumber): boolean {
+    return this.#cached.has(ino);
+  }
+
+  /** The kernel fills pages, with a read or a write. */
   cached(ino: InodeNumber, offsetBytes: number, lengthBytes: number): void {
     if (!this.#vfs.isOpenForWriting(ino)) return;
     this.#reads++;

@@ -20,10 +20,8 @@ const high = 0x1_0000_0000;
 /** Messages per write on the other thread, so that one batch stays small. */
 const batchMax = 1024;
 
-/** What one message can say: an invalidation, or that a file has at least this size. */
-export type Notice =
-  | Exclude<Invalidation, { readonly kind: "names" | "namesOf" }>
-  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number };
+/** What one message can say. */
+export type Notice = Exclude<Invalidation, { readonly kind: "names" | "namesOf" }>;
 
 /**
  * fuse_notify_store_out | node number 8 | offset 8 | length 4 | padding 4 |, for the last byte of
@@ -105,10 +103,13 @@ export const notifyThreadsMax: number = pageThreadsMax + nameThreadsMax;
  * - Pages stay locked while their request waits for the lease on their file. Another mount may keep
  *   that lease until this one has given back a second one. So each file has its own queue.
  * - Attributes wait for nothing.
+ * - What must pass a locked page has a thread of its own. So has a size, which the kernel raises
+ *   before it locks the last page.
  */
 export class Invalidator {
   /** The kernel knows FUSE_EXPIRE_ONLY. Without it, a name is detached. */
   canExpireNames = false;
+  readonly #device: Pick<Device, "notify">;
   readonly #pageThreads: Threads;
   readonly #nameThreads: Threads;
   readonly #entries: Queue;
@@ -118,6 +119,7 @@ export class Invalidator {
   #isClosed = false;
 
   constructor(device: Pick<Device, "notify">) {
+    this.#device = device;
     this.#pageThreads = new Threads(device, pageThreadsMax);
     this.#nameThreads = new Threads(device, nameThreadsMax);
     this.#entries = new Queue((notices) => this.#send(this.#nameThreads, notices));
@@ -133,6 +135,8 @@ export class Invalidator {
     if (this.#isClosed) return Promise.resolve();
     if (what.kind === "entry") return this.#entries.add(what);
     if (what.kind === "attributes") return this.#attributes.add(what);
+    const lane = what.kind === "size" ? "unlessLocked" : what.kind === "pages" ? what.lane : undefined;
+    if (lane !== undefined) return this.#device.notify(encodeNotice(what, false), lane).then(() => undefined);
     const send = (notices: readonly Notice[]): Promise<void> => this.#send(this.#pageThreads, notices);
     const queue = this.#pages.get(what.ino) ?? new Queue(send, () => this.#pages.delete(what.ino));
     this.#pages.set(what.ino, queue);

@@ -5,7 +5,10 @@ import { expect, test } from "vitest";
 import { KernelSizes } from "./kernel-sizes.ts";
 
 const ino = inodeNumber(2, 1);
-const entryOf = (sizeBytes: number): Entry => ({ attributes: { ino, sizeBytes } as Attributes, validity: { attributesMs: 0, entryMs: 0 } });
+const entryOf = (sizeBytes: number): Entry => ({
+  attributes: { ino, sizeBytes, kind: "file" } as Attributes,
+  validity: { attributesMs: 0, entryMs: 0 },
+});
 
 test.each([
   [true, [5, 9, 7]],
@@ -13,7 +16,8 @@ test.each([
 ])("only a size that the kernel may lack is sent, and before the reply (shared: %s)", async (isShared, wanted) => {
   const raised: number[] = [];
   const sizes = new KernelSizes({
-    vfs: { isShared: () => isShared },
+    vfs: { isShared: () => isShared, isOpen: () => true },
+    directWrites: { mayLeavePages: () => false },
     invalidator: {
       invalidate: (what) =>
         new Promise((resolve) => setImmediate(() => resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)))),
@@ -23,4 +27,20 @@ test.each([
   sizes.told(ino, 3);
   await sizes.whenKnown(entryOf(7));
   expect(raised).toEqual(wanted);
+});
+
+test("no size is shown or raised while a write may have left wrong pages", async () => {
+  const [events, answer] = [[] as string[], Promise.withResolvers<number>()];
+  const sizes = new KernelSizes({
+    vfs: { isShared: () => true, isOpen: () => true },
+    directWrites: { mayLeavePages: () => true },
+    invalidator: { invalidate: () => Promise.resolve(void events.push("raised")) },
+  });
+  const written = sizes.writing(ino, true, answer.promise);
+  const shown = [sizes.whenKnown(entryOf(9)), sizes.whenSafe(entryOf(9))].map(async (entry) => events.push((await entry).attributes.kind));
+  await new Promise(setImmediate);
+  expect([events, sizes.isSafe(ino)]).toEqual([[], false]);
+  answer.resolve(1);
+  await Promise.all([written, ...shown]);
+  expect([events.toSorted(), sizes.isSafe(ino)]).toEqual([["file", "file", "raised"], true]);
 });

@@ -1,5 +1,6 @@
 /**
- * Makes sure that the kernel knows the size of a file that another mount has extended.
+ * Makes sure that the kernel knows the size of a file that another mount has extended, and that it
+ * learns no size before the bytes up to there are right.
  *
  * A read through the page cache, and SEEK_END, end at the size in the kernel's inode. The kernel
  * sends a GETATTR first. But it ignores the reply if the file was invalidated since the request
@@ -8,14 +9,19 @@
  *
  * The message leaves an empty page that splits the next read-ahead. After a cut, the kernel could
  * then take the end from the wrong part. So it is sent only if the size may have grown.
+ *
+ * A write can leave wrong pages until it is answered: the zeros behind the old end, or an append
+ * at the wrong place. The new size would let programs read them. So it waits for such writes.
  */
 import type { InodeNumber } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
+import type { DirectWrites } from "./direct-writes.ts";
 import type { Invalidator } from "./invalidate.ts";
 
 export interface KernelSizesParts {
-  readonly vfs: Pick<Vfs, "isShared">;
+  readonly vfs: Pick<Vfs, "isShared" | "isOpen">;
   readonly invalidator: Pick<Invalidator, "invalidate">;
+  readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
 
 interface Known {
@@ -24,23 +30,71 @@ interface Known {
   raising: Promise<void> | null;
 }
 
+const none: Promise<unknown>[] = [];
+
 export class KernelSizes {
   readonly #parts: KernelSizesParts;
   /** Only of open files. */
   readonly #known: Map<InodeNumber, Known> = new Map();
+  /** Writes without an answer, and whether each has bypassed the page cache. */
+  readonly #writes: Map<InodeNumber, Map<Promise<unknown>, boolean>> = new Map();
 
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
   }
 
-  /** The attributes of an open file, when the kernel's size is at least theirs. */
+  /** Notes a direct write, or an append through the page cache. Returns `answer`. */
+  writing(ino: InodeNumber, isDirect: boolean, answer: Awaitable<number>): Awaitable<number> {
+    if (!(answer instanceof Promise)) return answer;
+    const writes = this.#writes.get(ino) ?? new Map<Promise<unknown>, boolean>();
+    const end = (): void => void (writes.delete(ended) && writes.size === 0 && this.#writes.delete(ino));
+    const ended: Promise<void> = answer.then(end, end);
+    this.#writes.set(ino, writes.set(ended, isDirect));
+    return answer;
+  }
+
+  #inTheWay(ino: InodeNumber): Promise<unknown>[] {
+    const writes = this.#writes.size === 0 ? undefined : this.#writes.get(ino);
+    if (writes === undefined) return none;
+    const hasPages = this.#parts.directWrites.mayLeavePages(ino);
+    return [...writes].filter(([, isDirect]) => hasPages || !isDirect).map(([ended]) => ended);
+  }
+
+  /** Whether a reply may show the size now. */
+  isSafe(ino: InodeNumber): boolean {
+    return this.#inTheWay(ino).length === 0;
+  }
+
+  /** The entry, when a reply may show its size. Its lease may have ended during a wait. */
+  whenSafe(result: Awaitable<Entry>): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry));
+    const writes = this.#inTheWay(result.attributes.ino);
+    return writes.length === 0 ? result : Promise.all(writes).then(() => ({ ...result, validity: { attributesMs: 0, entryMs: 0 } }));
+  }
+
+  /** The same, when the kernel also has at least this size if the file is open. */
   whenKnown(result: Awaitable<Entry>): Awaitable<Entry> {
     if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry));
-    const { ino, sizeBytes } = result.attributes;
-    if (sizeBytes === 0 || !this.#parts.vfs.isShared(ino)) return result;
+    const { vfs } = this.#parts;
+    const { ino, kind, sizeBytes } = result.attributes;
+    const raising = kind === "file" && vfs.isOpen?.(ino) === true && vfs.isShared(ino) ? this.raise(ino, sizeBytes) : null;
+    const safe = this.whenSafe(result);
+    return raising === null ? safe : raising.then(() => safe);
+  }
+
+  /** Null if the kernel has at least this size already. */
+  raise(ino: InodeNumber, sizeBytes: number): Promise<void> | null {
     const last = this.#known.get(ino);
-    const { raising } = last !== undefined && last.sizeBytesMin >= sizeBytes ? last : this.#raise(ino, sizeBytes);
-    return raising === null ? result : raising.then(() => result);
+    if (sizeBytes === 0 || (last !== undefined && last.sizeBytesMin >= sizeBytes)) return last?.raising ?? null;
+    const known: Known = { sizeBytesMin: sizeBytes, raising: null };
+    // A file may have been cut during the wait.
+    const send = (): Awaitable<void> =>
+      known.sizeBytesMin === 0 ? undefined : this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes: known.sizeBytesMin });
+    known.raising = Promise.all(this.#inTheWay(ino))
+      .then(send)
+      .then(() => void (known.raising = null));
+    if (this.#parts.vfs.isOpen?.(ino) === true) this.#known.set(ino, known);
+    return known.raising;
   }
 
   /** The kernel may take this size from a reply. */
@@ -52,12 +106,5 @@ export class KernelSizes {
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
     this.#known.delete(ino);
-  }
-
-  #raise(ino: InodeNumber, sizeBytes: number): Known {
-    const known: Known = { sizeBytesMin: sizeBytes, raising: null };
-    known.raising = this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes }).then(() => void (known.raising = null));
-    this.#known.set(ino, known);
-    return known;
   }
 }

@@ -3,7 +3,7 @@ import { release } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { CfsError, kernelPageBytes, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
-import { canReadStacks, isCheckingRights, isDying, isWalkingPath } from "./callers.ts";
+import { canReadStacks, isCheckingRights, isDying, isInWrite, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
 import type { Presented } from "./encode.ts";
 import { inHeaderBytes, writeInBytes } from "./protocol.ts";
@@ -67,6 +67,8 @@ export interface SessionOptions {
   readonly isWalkingPath?: (threadId: number) => boolean | null;
   /** Whether its GETATTR only serves a check of permissions. Default: as /proc says. */
   readonly isCheckingRights?: (threadId: number) => boolean;
+  /** Whether the truncate of a thread is part of a write; null if unknown. Default: asks /proc. */
+  readonly isInWrite?: (threadId: number) => boolean | null;
   /** False: `isWalkingPath` never knows. Default: as /proc says. */
   readonly seesThreads?: boolean;
   /** The size of a page of the kernel. Default: that of this machine. */
@@ -127,6 +129,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     isDying: options.isDying ?? isDying,
     isWalkingPath: options.isWalkingPath ?? isWalkingPath,
     isCheckingRights: options.isCheckingRights ?? isCheckingRights,
+    isInWrite: options.isInWrite ?? isInWrite,
     seesThreads: options.seesThreads ?? canReadStacks(),
     pageBytes,
     kernelRelease: options.kernelRelease ?? release(),

@@ -19,6 +19,7 @@ import { DirectWrites } from "./direct-writes.ts";
 import { PagePool } from "./direntries.ts";
 import { nodeOf } from "./encode.ts";
 import { errno, errnoOf } from "./errno.ts";
+import { FailedWrites } from "./failed-writes.ts";
 import { decodeInit, encodeInit, negotiate, type Negotiated } from "./init.ts";
 import { Interrupts } from "./interrupts.ts";
 import { Invalidator } from "./invalidate.ts";
@@ -153,7 +154,7 @@ export class FuseSession {
     const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads, nextTurn } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
     const kernel = { vfs: this.#vfs, invalidator: this.#invalidator };
-    const sizes = new KernelSizes(kernel);
+    const sizes = new KernelSizes({ ...kernel, directWrites: this.#directWrites });
     const hasRequestIn = (directory: InodeNumber): boolean =>
       [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
     this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");
@@ -180,6 +181,7 @@ export class FuseSession {
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
       shutDown: this.#options.mayShutDown ? () => this.shutDown("a program has shut the mount down") : null,
       directWrites: this.#directWrites,
+      failedWrites: new FailedWrites(this.#options.isInWrite),
       readerCloses: new ReaderCloses(this.#clock),
       caller: (request) => callers.callerOf(request),
       changer: (request, ino) => callers.changerOf(request, ino),
@@ -221,6 +223,7 @@ export class FuseSession {
    * invalidate.ts.
    */
   invalidate(what: Invalidation): Promise<void> {
+    if (what.kind === "size") return this.#context.sizes.raise(what.ino, what.sizeBytes) ?? Promise.resolve();
     if (what.kind === "names") return this.#context.names.expire("all");
     return what.kind === "namesOf" ? this.#context.names.expire(what.ino) : this.#invalidator.invalidate(what);
   }

@@ -10,11 +10,14 @@
  * thrown.
  */
 import type { CfsError, InodeNumber, Name } from "@cfs/core";
-import { capabilityName, setGid, setUid } from "@cfs/namespace";
+import { capabilityName, fileSizeMax, setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
+import { andThen } from "./and-then.ts";
 import type { CachedVfsHoldings } from "./cached-vfs-parts.ts";
 import type { StoredFile } from "./content-cache.ts";
-import { canWrite } from "./operations/handles.ts";
+import { allPagesOf } from "./leases/kernel-pages.ts";
+import { canRead, canWrite } from "./operations/handles.ts";
+import type { FileHandle } from "./operations/handles.ts";
 import type { Created } from "./operations/open-files.ts";
 import { sortedListing } from "./operations/sorted-listing.ts";
 import type { SortedListing } from "./operations/sorted-listing.ts";
@@ -76,7 +79,10 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
     this.load.counting?.onFile(caller, ino);
-    return this.tree.setAttributes(ino, change, caller);
+    if (change.sizeBytes !== undefined && change.handle !== undefined) this.sizes.grown(ino);
+    const set = (): Awaitable<Entry> => this.tree.setAttributes(ino, change, caller);
+    const mayBlockDrop = change.sizeBytes !== undefined && this.onInvalidate !== null && this.entries.isOpenForWriting(ino);
+    return this.content.mapped.after(ino, () => (mayBlockDrop ? this.content.truncating(ino, set) : set()));
   }
 
   setFlags(ino: InodeNumber, flags: number, caller: Caller): Awaitable<void> {
@@ -118,7 +124,12 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
-    return this.openFiles.open(ino, flags, caller);
+    const opened = this.content.mapped.after(ino, () => this.openFiles.open(ino, flags, caller));
+    if (this.onInvalidate === null) return opened;
+    // The kernel has ignored the size in its last reply if a recall came during that request.
+    return andThen(opened, (file) =>
+      this.leases.isContested(ino) && canRead(this.openFiles.files.get(file.handle)) ? this.sizes.raise(ino).then(() => file) : file,
+    );
   }
 
   create(parent: InodeNumber, name: Name, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
@@ -133,6 +144,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait, caller?: Caller): Awaitable<ReadResult> {
     const { suspensionCount } = this.late;
     const file = this.openFiles.files.get(handle);
+    this.openFiles.used(handle);
     this.locks.refuseIfLost(file);
     const result = this.content.read(file, offsetBytes, lengthBytes, wait);
     this.load.counting?.reading(caller ?? file.caller, file.ino, result);
@@ -154,6 +166,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     const file = this.openFiles.files.get(handle);
     this.load.counting?.onFile(options.caller ?? file.caller, file.ino, data.length);
+    this.openFiles.used(handle);
     return this.content.write(file, offsetBytes, data, options);
   }
 
@@ -170,6 +183,13 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   flush(handle: number, lockOwner: string): Awaitable<void> {
     const file = this.openFiles.files.get(handle);
+    return andThen(
+      this.content.mapped.after(file.ino, () => (canWrite(file) ? this.sizes.show(file.ino) : undefined)),
+      () => this.#flush(file, lockOwner),
+    );
+  }
+
+  #flush(file: FileHandle, lockOwner: string): Awaitable<void> {
     const unlocked = this.locks.flush(file, lockOwner);
     // A reader has lost no write, and its fsync reports those of others.
     if (!canWrite(file)) return unlocked;
@@ -179,11 +199,27 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   lock(handle: number, lock: LockRange, waits: boolean, wait?: VfsWait): Awaitable<void> {
-    return this.locks.set(this.openFiles.files.get(handle), lock, waits, wait);
+    const file = this.openFiles.files.get(handle);
+    return this.locks.set(file, lock, waits, wait).then(() => this.#refresh(file, lock, wait));
+  }
+
+  /** The holder of a lock must see all that the last holder has done, through each kind of call. */
+  #refresh(file: FileHandle, { begin, end }: LockRange, wait?: VfsWait): Awaitable<void> {
+    const { ino } = file;
+    if (this.onInvalidate === null || !canRead(file) || !this.isShared(ino) || wait?.isInterrupted === true) return undefined;
+    const lengthBytes = end < fileSizeMax ? Number(end - begin) + 1 : 0;
+    const mustDrop = begin < fileSizeMax && this.leases.isContested(ino) && this.kernelPages.mayHaveAny(ino);
+    const dropped = mustDrop && this.kernelPages.drop({ ...allPagesOf(ino), offsetBytes: Number(begin), lengthBytes });
+    return new Promise((resolve) => {
+      // The program has the lock, so a signal does not let the call fail.
+      if (wait !== undefined) wait.onInterrupt = resolve;
+      Promise.all([dropped, this.sizes.raise(ino)]).then(() => resolve(), resolve);
+    });
   }
 
   unlock(handle: number, lock: LockRange): Awaitable<void> {
-    return this.locks.unlock(this.openFiles.files.get(handle), lock);
+    const file = this.openFiles.files.get(handle);
+    return this.content.mapped.after(file.ino, () => this.locks.unlock(file, lock));
   }
 
   testLock(handle: number, lock: LockRange): Awaitable<LockRange | null> {
@@ -193,18 +229,27 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   sync(handle: number, _dataOnly: boolean): Awaitable<void> {
     const file = this.openFiles.files.get(handle);
     this.load.counting?.onFile(file.caller, file.ino);
-    return this.staked.sync(file.ino, this.openFiles.sync(file));
+    const synced = this.content.mapped.after(file.ino, () => this.staked.sync(file.ino, this.openFiles.sync(file)));
+    return andThen(synced, () => this.sizes.show(file.ino));
   }
 
   release(handle: number): Awaitable<void> {
+    const { files } = this.openFiles;
+    return files.has(handle) ? this.content.mapped.after(files.get(handle).ino, () => this.#release(handle)) : undefined;
+  }
+
+  #release(handle: number): Awaitable<void> {
     const file = this.openFiles.release(handle);
-    if (file !== null && !this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
-    if (file !== null && !this.references.isOpen(file.ino)) this.stakes.closed(file.ino);
-    return file === null ? undefined : this.locks.release(file);
+    if (file === null) return undefined;
+    if (!this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
+    if (!this.references.isOpen(file.ino)) for (const part of [this.stakes, this.kernelPages, this.sizes]) part.closed(file.ino);
+    return this.locks.release(file);
   }
 
   allocate(handle: number, mode: number, offsetBytes: number, lengthBytes: number, caller: Caller): Awaitable<void> {
-    return this.ranges.allocate(this.openFiles.files.get(handle), mode, offsetBytes, lengthBytes, caller);
+    const file = this.openFiles.files.get(handle);
+    this.sizes.grown(file.ino);
+    return this.content.mapped.after(file.ino, () => this.ranges.allocate(file, mode, offsetBytes, lengthBytes, caller));
   }
 
   /** Of these a kernel may hold bytes that were not written yet. */
@@ -221,6 +266,10 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     return this.leases.wasGivenBack(ino) || !this.leases.mayChange(ino);
   }
 
+  isOpen(ino: InodeNumber): boolean {
+    return this.references.isOpen(ino);
+  }
+
   isOpenForWriting(ino: InodeNumber): boolean {
     return this.entries.isOpenForWriting(ino);
   }
@@ -231,7 +280,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   seek(handle: number, offsetBytes: number, whence: number): Awaitable<number> {
-    return this.ranges.seek(this.openFiles.files.get(handle), offsetBytes, whence);
+    const file = this.openFiles.files.get(handle);
+    return this.content.mapped.after(file.ino, () => this.ranges.seek(file, offsetBytes, whence));
   }
 
   copyRange(
@@ -243,8 +293,10 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     caller: Caller,
     advance?: QuotaAdvance,
   ): Awaitable<number> {
-    const { files } = this.openFiles;
-    return this.ranges.copy(files.get(source), sourceOffsetBytes, files.get(target), targetOffsetBytes, lengthBytes, caller, advance);
+    const [from, to, { mapped }] = [this.openFiles.files.get(source), this.openFiles.files.get(target), this.content];
+    const copy = (): Awaitable<number> => this.ranges.copy(from, sourceOffsetBytes, to, targetOffsetBytes, lengthBytes, caller, advance);
+    this.sizes.grown(to.ino);
+    return mapped.after(from.ino, () => mapped.after(to.ino, copy));
   }
 
   /**
@@ -263,11 +315,13 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   readDirectory(handle: number, cookie: number, withAttributes: boolean, take: (entry: DirectoryEntry) => boolean): Awaitable<void> {
+    this.openFiles.used(handle);
     return this.listing.read(this.openFiles.directories.get(handle), cookie, withAttributes, take);
   }
 
   releaseDirectory(handle: number): void {
-    this.openFiles.releaseDirectory(handle);
+    const ino = this.openFiles.releaseDirectory(handle);
+    if (ino !== null) this.kernelPages.closed(ino);
   }
 
   syncDirectory(handle: number): Awaitable<void> {
@@ -332,7 +386,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   async syncAll(): Promise<void> {
-    await this.content.sendAtimes();
+    await (this.content.mapped.whenAllStored()?.then(() => this.content.sendAtimes()) ?? this.content.sendAtimes());
     if (!this.durability.isAllDurable) await this.durability.whenDurable();
     const error = this.openFiles.errors.takeAnywhere();
     if (error !== null) throw error;

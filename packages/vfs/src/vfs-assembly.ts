@@ -1,6 +1,6 @@
 /** Builds the parts of a `CachedVfs`, and connects them with each other and with the session. */
 import { CfsError } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { InodeNumber, Logger } from "@cfs/core";
 import { LiveTree } from "./applier/live-tree.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
@@ -19,6 +19,7 @@ import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
 import { DirectoryShares } from "./leases/directory-shares.ts";
+import { KernelPages } from "./leases/kernel-pages.ts";
 import { Leases } from "./leases/leases.ts";
 import { Seals } from "./leases/seals.ts";
 import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
@@ -31,6 +32,7 @@ import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
 import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
+import { OpenSizes } from "./operations/open-sizes.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
 import type { ReadPermitsParts } from "./operations/read-permits.ts";
 import { References } from "./operations/references.ts";
@@ -76,6 +78,8 @@ export abstract class VfsAssembly {
   protected readonly ranges: FileRanges;
   protected readonly entries: Entries;
   readonly leases: Leases;
+  protected readonly kernelPages: KernelPages;
+  protected readonly sizes: OpenSizes;
   protected readonly stakes: Stakes;
   protected readonly staked: StakedContent;
   protected readonly forgetting: SlotForgettingParts;
@@ -87,7 +91,7 @@ export abstract class VfsAssembly {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
     const leases: Leases = (this.leases = new Leases({
-      ...givingBack(clock, options.pageBytes, () => this.forgetting),
+      ...givingBack(clock, () => this.forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       sendHeldBack: () => this.content.directoryAtimes.sendAll(),
       isDark: (key) => remote.dark?.has(key) === true,
@@ -114,16 +118,20 @@ export abstract class VfsAssembly {
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
-    const writtenPages = new WrittenPages({ clock, pool, invalidate: tell }, options);
+    const writtenPages = new WrittenPages({ clock, invalidate: tell }, options);
+    const kernelPages = (this.kernelPages = new KernelPages({ invalidate: tell, isOpen: (ino) => references.isOpen(ino) }, options));
+    const sizes = (this.sizes = new OpenSizes({ clock, state, attempts, leases, invalidate: tell }));
+    const kernel = { kernelPages, sizes, pool, errors: () => this.openFiles.errors };
     const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
     const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
     const content = new FileContent(
-      { ...parts, reader, state, commands, attempts, runs, staked, writtenPages, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, ...kernel, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
-    const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, invalidate: tell });
+    const toKernel = { kernelPages, invalidate: tell, onUnleased: (inos: readonly InodeNumber[]) => this.#followSizes(inos) };
+    const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, ...toKernel });
     [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
     [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
     this.recentStatistics = new RecentStatistics({ remote, durability, clock });
@@ -152,6 +160,12 @@ export abstract class VfsAssembly {
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
     const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
     remote.listener = sessionEvents({ ...told, logger, invalidate, load });
+  }
+
+  /** Not where this mount writes too: its requests would end the stakes of all writers. */
+  #followSizes(inos: readonly InodeNumber[]): void {
+    const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.isContested(ino));
+    for (const ino of this.openFiles.onlyRead(wanted)) this.sizes.raise(ino).catch(() => undefined); // It never rejects.
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {

@@ -172,7 +172,16 @@ export interface FileSystemStatistics {
 export type Invalidation =
   | { readonly kind: "inode"; readonly ino: InodeNumber }
   | { readonly kind: "attributes"; readonly ino: InodeNumber }
-  | { readonly kind: "pages"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
+  | {
+      readonly kind: "pages";
+      readonly ino: InodeNumber;
+      readonly offsetBytes: number;
+      readonly lengthBytes: number;
+      /** It waits for no other invalidation. "unlessLocked" also ends at a page that is locked. */
+      readonly lane?: "apart" | "unlessLocked";
+    }
+  /** That the file is shorter than this. */
+  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number }
   | { readonly kind: "entry"; readonly parent: InodeNumber; readonly name: Name }
   /** The names that lead to the inode, and the missing names in it. No other name has changed. */
   | { readonly kind: "namesOf"; readonly ino: InodeNumber }
@@ -266,6 +275,8 @@ export interface Vfs {
   allocate(handle: number, mode: number, offsetBytes: number, lengthBytes: number, caller: Caller): Awaitable<void>;
   /** Somebody has it open for writing: only then a kernel with a write-back cache may hold bytes that were not written yet. */
   isOpenForWriting(ino: InodeNumber): boolean;
+  /** A Vfs whose files other mounts can extend must have this method. */
+  isOpen?(ino: InodeNumber): boolean;
   /** Whether another mount may have changed the file since the kernel heard of its size. */
   isShared(ino: InodeNumber): boolean;
   /** It has set-user-id or set-group-id, or nobody knows without a wait. */

@@ -1,6 +1,6 @@
 /** Operations on an inode's attributes, symlink target, extended attributes, and on the file system as a whole. */
 import { CfsError, errnoByCode } from "@cfs/core";
-import type { AttributeChange, Caller, Entry, FileSystemStatistics, Time } from "@cfs/vfs";
+import type { AttributeChange, Awaitable, Caller, Entry, FileSystemStatistics, Time } from "@cfs/vfs";
 import { idsOf, unnamedId } from "../callers.ts";
 import { undoNothing, type Context, type Operation, type ReplyWith } from "../context.ts";
 import { encodeStatx } from "../encode.ts";
@@ -13,12 +13,18 @@ const replyAttributes: ReplyWith<Entry> = (replies, low, upper, entry) => replie
 
 const replyBytes: ReplyWith<Uint8Array> = (replies, low, upper, bytes) => replies.bytes(low, upper, bytes);
 
+/** With a writeback cache the kernel owns the size. */
+function withSize(context: Context, found: Awaitable<Entry>): Awaitable<Entry> {
+  return context.hasWritebackCache ? found : context.sizes.whenKnown(found);
+}
+
 /** fuse_getattr_in: | flags 4 | padding 4 | handle 8 |. */
 function getAttributes(context: Context, request: Request): void {
   const { ino, pid } = request;
   const needsSize = request.bodyBytes >= 4 && (request.u32(0) & getattrHandle) !== 0 && !context.hasWritebackCache;
   const found = context.vfs.getAttributes(ino, true, needsSize ? undefined : () => context.isCheckingRights(pid));
-  const result = needsSize ? context.sizes.whenKnown(found) : context.names.gated(ino, pid, found);
+  const known = withSize(context, found);
+  const result = needsSize ? known : context.names.gated(ino, pid, known);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
 }
 
@@ -26,7 +32,8 @@ function statx(context: Context, request: Request): void {
   const reply: ReplyWith<Entry> = (replies, low, upper, entry) => {
     encodeStatx(replies.words, replies.open(low, upper, statxOutBytes), entry, context.presented);
   };
-  context.answerAs(request, context.vfs.getAttributes(request.ino), (entry) => context.names.attributes(entry), reply, undoNothing);
+  const found = withSize(context, context.vfs.getAttributes(request.ino));
+  context.answerAs(request, found, (entry) => context.names.attributes(entry), reply, undoNothing);
 }
 
 /**
@@ -62,7 +69,12 @@ function setAttributes(context: Context, request: Request): void {
   let change = withSetIdRules(context, request, decodeSetattr(request), caller);
   if (change.uid !== undefined) change = { ...change, uid: context.storedUid(change.uid) };
   if (change.gid !== undefined) change = { ...change, gid: context.storedGid(change.gid) };
-  if (change.sizeBytes !== undefined && request.u32(0) & setattrValid.handle) change = { ...change, handle: request.u64(8) };
+  if (change.sizeBytes !== undefined && request.u32(0) & setattrValid.handle) {
+    const isShared = !context.hasWritebackCache && context.vfs.isShared(request.ino);
+    if (context.failedWrites.isHarmful(request.u64(8), request.pid, change.sizeBytes, isShared))
+      throw new CfsError("IO", "a truncate after a failed write could remove what other mounts have written; repeat it");
+    change = { ...change, handle: request.u64(8) };
+  }
   const result = context.vfs.setAttributes(request.ino, change, caller);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, null);
 }

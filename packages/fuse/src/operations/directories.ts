@@ -36,6 +36,11 @@ function list(context: Context, request: Request, withAttributes: boolean): void
   };
   const take = (listed: DirectoryEntry): boolean => {
     if (listed.entry === null || !page.hasRoomFor(listed.name)) return page.take(listed);
+    if (!context.sizes.isSafe(listed.ino)) {
+      // Without attributes the kernel counts no lookup. The Vfs counts one after this call.
+      queueMicrotask(() => context.vfs.forget(listed.ino, 1));
+      return page.take({ ...listed, entry: null });
+    }
     const entry = context.names.present(ino, listed.name, listed.entry, pid);
     return page.take(entry === listed.entry ? listed : { ...listed, entry });
   };

@@ -1,5 +1,5 @@
 /** Operations on open files: open, create, read, write, sync, space, copy. */
-import { CfsError, type InodeNumber, waitAtMost } from "@cfs/core";
+import { CfsError, type InodeNumber } from "@cfs/core";
 import type { Awaitable, Caller, Entry, OpenFile, ReadResult, WriteOptions } from "@cfs/vfs";
 import { AwaitedChange } from "../awaited-change.ts";
 import { undoNothing, Wait, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
@@ -144,22 +144,6 @@ function writeOptions(context: Context, request: Request, appends: boolean): Wri
   return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
 }
 
-/** Only for a kernel that locks several pages as one: its writer may hold what we wait for. */
-const dropMsMax = 100;
-
-/**
- * An append through the page cache has put its bytes where the kernel thought that the file ends.
- * The writer keeps a last partial page locked, so the reply waits only for whole pages.
- */
-async function dropAppendedPages(context: Context, ino: InodeNumber, offsetBytes: number, writing: Awaitable<number>): Promise<number> {
-  const count = await writing;
-  const lengthBytes = count - ((offsetBytes + count) % context.pageBytes);
-  if (lengthBytes >= context.pageBytes)
-    await waitAtMost(context.clock, dropMsMax, context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }));
-  context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes: 0 }).catch(() => undefined); // It never rejects.
-  return count;
-}
-
 /** fuse_write_in: | handle 8 | offset 8 | size 4 | write flags 4 | lock owner 8 | flags 4 | padding 4 |, data. */
 function write(context: Context, request: Request): void {
   const handle = request.u64(0);
@@ -169,10 +153,11 @@ function write(context: Context, request: Request): void {
   const isDirect = (request.u32(20) & directLockOwner) !== 0;
   const appends = appendsToShared(context, request);
   const options = writeOptions(context, request, appends);
-  const written = context.vfs.write(handle, offsetBytes, data, options);
-  let seen = written;
-  if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, written);
-  else if (appends) seen = dropAppendedPages(context, ino, offsetBytes, written);
+  const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
+  if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
+  let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
+  if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
+  if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;
   const awaited = isAwaited ? new AwaitedChange(seen, () => context.vfs.sync(handle, true)) : null;
@@ -192,6 +177,7 @@ function flush(context: Context, request: Request): void {
 function release(context: Context, request: Request): void {
   const released = context.vfs.release(request.u64(0));
   context.directWrites.released(request.ino);
+  context.failedWrites.released(request.u64(0));
   context.readerCloses.released(request.u64(0));
   context.sizes.released(request.ino);
   context.answer(request, released, replyEmpty, null);
@@ -241,8 +227,11 @@ const copyBytesMax = 0x7fff_f000;
 function copyRange(context: Context, request: Request, reply: ReplyWith<number>): void {
   const length = request.u32(44) === 0 ? Math.min(request.u32(40), copyBytesMax) : copyBytesMax;
   const caller = context.changer(request, request.inode(16));
-  const copied = context.vfs.copyRange(request.u64(0), request.offset64(8), request.u64(24), request.offset64(32), length, caller);
-  context.answer(request, copied, reply, null);
+  const [target, offsetBytes] = [request.inode(16), request.offset64(32)];
+  const copied = context.vfs.copyRange(request.u64(0), request.offset64(8), request.u64(24), offsetBytes, length, caller);
+  // The kernel drops the old pages only after the reply, and ignores new sizes until then, unless they are raised.
+  const seen = context.vfs.isShared(target) ? context.directWrites.answer(target, offsetBytes, copied) : copied;
+  context.answer(request, context.sizes.writing(target, true, seen), reply, null);
 }
 
 export const fileOperations: Readonly<Record<number, Operation>> = {

@@ -32,7 +32,13 @@ function lookup(context: Context, request: Request): void {
   if (vfs.lacksName(ino, name, caller))
     context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
   else
-    context.answerAs(request, vfs.lookup(ino, name, caller, true), (entry) => names.found(ino, name, entry, pid), replyEntry, forgetEntry);
+    context.answerAs(
+      request,
+      context.sizes.whenSafe(vfs.lookup(ino, name, caller, true)),
+      (entry) => names.found(ino, name, entry, pid),
+      replyEntry,
+      forgetEntry,
+    );
 }
 
 function answerNewName(context: Context, request: Request, name: Name, made: Awaitable<Entry>): void {

@@ -25,6 +25,7 @@ async function makeFiles(mount: Mounted, count: number): Promise<InodeNumber[]> 
 /** Whether the kernel may keep its pages. */
 async function reopen({ vfs }: Mounted, ino: InodeNumber): Promise<boolean> {
   const { handle, keepCache } = await vfs.open(ino, 0, root);
+  (await vfs.read(handle, 0, 0)).release();
   await vfs.release(handle);
   return keepCache;
 }

@@ -231,6 +231,14 @@ describe("access times", () => {
     expect((await at.vfs.open(ino, 0, root)).keepCache).toBe(false);
   });
 
+  test("each open drops the pages until the kernel has used one that did", async () => {
+    const at = new Mounted({ settings: { atime: "noatime" } });
+    const ino = await at.make("file");
+    const [first, second] = [await at.vfs.open(ino, 0, root), await at.vfs.open(ino, 0, root)];
+    await at.read(first.handle, 0, 1);
+    expect([first, second, await at.vfs.open(ino, 0, root)].map(({ keepCache }) => keepCache)).toEqual([false, false, true]);
+  });
+
   test("relatime: only once also in the tick of the change, so that the kernel keeps its pages", async () => {
     const at = new Mounted({ clock: new ManualClock() });
     const ino = await at.make("file");

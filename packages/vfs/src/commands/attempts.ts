@@ -36,7 +36,7 @@ const attemptsBeforeTurn = 100;
 /** So often a lease that came with a record may be gone again before the step ran. */
 const attemptsBeforePin = 8;
 
-type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "isShared" | "isWriter" | "waitWithPages">;
+type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "isShared" | "isWriter">;
 
 export class Attempts {
   readonly #fetch: (missing: Needed, forChange: boolean) => Promise<void>;
@@ -93,7 +93,7 @@ export class Attempts {
             return await (
               await this.#inTurn(reason, run)
             ).result;
-          await this.#waitSafely(isChange || this.#willChange(reason) ? toChange(reason) : reason, operation, attempt, isAhead);
+          await this.#waitFor(isChange || this.#willChange(reason) ? toChange(reason) : reason, operation, attempt, isAhead);
           return await run();
         } catch (next) {
           reason = reasonToWait(next);
@@ -111,12 +111,6 @@ export class Attempts {
    */
   #willChange(reason: Reason): boolean {
     return reason instanceof NotLeased && this.#leases.isWriter(reason.ino);
-  }
-
-  /** However it waits for its lease: that must not be kept back for the pages that it holds. */
-  #waitSafely(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
-    const wait = (): Promise<void> => this.#waitFor(reason, operation, attempt, isAhead);
-    return reason instanceof NotLeased && reason.holdsPages ? this.#leases.waitWithPages(reason.ino, wait) : wait();
   }
 
   async #waitFor(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
@@ -198,10 +192,7 @@ function reasonToWait(reason: unknown): Reason {
 }
 
 function toChange(reason: Reason): Reason {
-  if (!(reason instanceof NotLeased)) return reason;
-  const changed = new NotLeased("write", reason.missing);
-  changed.holdsPages = reason.holdsPages;
-  return changed;
+  return reason instanceof NotLeased ? new NotLeased("write", reason.missing) : reason;
 }
 
 function gaveUp(): CfsError {

@@ -290,7 +290,8 @@ export class CommandRunner {
     const burden = payload === null ? (shards === null ? plain : "crossing") : "payload";
     const afterSeq = this.order.next(command, this.#home, shards, basis);
     const stakedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
-    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, stakedIno);
+    const leasedIno = command.type === "write" && stakedIno === 0 ? command.ino : 0;
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, stakedIno, leasedIno);
     this.#uses.note(seq, this.#home, this.#home);
     const parts = payload?.parts ?? noPayload;
     this.#remote.submit(seq, command, parts, payload?.release ?? null, shards !== null, payload?.buffer, basis, afterSeq);

@@ -65,6 +65,8 @@ interface Submitted {
   readonly burden: Burden;
   /** The file of a write under a stake; else 0. */
   readonly stakedIno: number;
+  /** The file of a write under a lease; else 0. */
+  readonly leasedIno: number;
 }
 
 export interface DurabilityOptions {
@@ -188,10 +190,10 @@ export class Durability {
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", stakedIno = 0): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", stakedIno = 0, leasedIno = 0): number {
     const seq = ++this.#lastSeq;
     if (!isAtime) this.#changeSeq = seq;
-    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, stakedIno };
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, stakedIno, leasedIno };
     this.#counts[burden]++;
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
@@ -210,6 +212,12 @@ export class Durability {
     assert(this.#last !== null && !this.isAllDurable, "a command that grows is not durable");
     this.#last.spaceBytes += spaceBytes;
     this.#spaceBytes += spaceBytes;
+  }
+
+  /** Whether a write under a lease is on its way to one of these files. */
+  hasWriteTo(isMeant: (ino: number) => boolean): boolean {
+    for (const { leasedIno } of this.#submitted) if (leasedIno !== 0 && isMeant(leasedIno)) return true;
+    return false;
   }
 
   /** Whether the command is on its way, and adds bytes to the content. */

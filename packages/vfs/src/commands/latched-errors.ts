@@ -17,9 +17,12 @@ interface Latched {
 }
 
 const inodesMax = 10_000;
+const lostWithWorker = new CfsError("IO", "the mount was restarted before it had stored the changes of a memory map");
 
 export class LatchedErrors {
   readonly #byInode: Map<InodeNumber, Latched> = new Map();
+  /** The newest write of each file that is answered and not made yet. */
+  readonly #owed: Map<InodeNumber, Promise<void>> = new Map();
   #anywhere: CfsError | null = null;
   /** For work that must know of an error, and must not take it from a program. */
   newest: CfsError | null = null;
@@ -36,9 +39,29 @@ export class LatchedErrors {
   }
 
   #set(ino: InodeNumber, latched: Latched): void {
-    const { count, isSeen, last } = latched;
     this.#byInode.set(ino, latched);
-    this.#shelf?.put(ino, [count, Number(isSeen)], Buffer.from(JSON.stringify([last.code, last.text])));
+    this.#keep(ino);
+  }
+
+  #keep(ino: InodeNumber): void {
+    const known = this.#byInode.get(ino);
+    const kept = this.#owed.has(ino) ? { count: (known?.count ?? 0) + 1, isSeen: false, last: lostWithWorker } : known;
+    if (kept === undefined) this.#shelf?.delete(ino);
+    else this.#shelf?.put(ino, [kept.count, Number(kept.isSeen)], Buffer.from(JSON.stringify([kept.last.code, kept.last.text])));
+  }
+
+  /** For a write that is answered before it is made. If this worker dies, the next one reports it. */
+  answerFor(ino: InodeNumber, written: Promise<void>): void {
+    this.#owed.set(ino, written);
+    this.#keep(ino);
+    const end = (): void => {
+      if (this.#owed.get(ino) === written) this.#owed.delete(ino);
+      this.#keep(ino);
+    };
+    written.then(end, (reason: unknown) => {
+      this.latch(ino, CfsError.from(reason));
+      end();
+    });
   }
 
   latch(ino: InodeNumber, error: CfsError): void {

@@ -93,23 +93,6 @@ test("a mount that is busy keeps a slot for a turn, and one that is idle gives i
   expect(await turn(49)).toBeGreaterThanOrEqual(49);
 });
 
-test("a slot is not kept back for pages of a request that waits for a better lease on it, however it waits", async () => {
-  const { leases } = opened();
-  leases.granted([{ key: 4, mode: "read", number: 1 }]);
-  const answer = Promise.withResolvers<void>();
-  const attempts = new Attempts(() => answer.promise, leases);
-  const pages = { kind: "pages", ino, offsetBytes: 0, lengthBytes: 1 } as const;
-  const write = (): void => {
-    if (!leases.allows(4, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
-  };
-  const written = attempts.run(() => leases.runForPages(pages, write));
-  expect(leases.isBlocked(4)).toBe(true);
-  leases.granted([{ key: 4, mode: "write", number: 2 }]);
-  answer.resolve();
-  await written;
-  expect(leases.isBlocked(4)).toBe(false);
-});
-
 test.each(["none", "read"] as const)("a slow reply does not bring back a lease that was given back but for %s", async (mode) => {
   const { leases, clock } = opened();
   const lease = { key: 4, mode: "write", number: 5 } as const;

@@ -18,7 +18,6 @@ import type { KeptMode } from "./early-returns.ts";
 import { HeldLeases } from "./held-leases.ts";
 import type { HeldLease } from "./held-leases.ts";
 import { LeaseHistory } from "./lease-history.ts";
-import type { Pages } from "./page-gate.ts";
 import { Recalls } from "./recalls.ts";
 import type { GivingBack } from "./recalls.ts";
 import { Turns } from "./turns.ts";
@@ -40,8 +39,6 @@ export class NotLeased extends Error {
   readonly mode: HeldMode;
   /** The record that was wanted: fetching it brings a lease to read along. */
   readonly missing: Needed;
-  /** The kernel holds pages locked until the operation has run. */
-  holdsPages = false;
 
   constructor(mode: HeldMode, missing: Needed) {
     // Each new name of a shared directory throws one, and nobody reads its costly stack.
@@ -104,8 +101,6 @@ export class Leases {
   /** The operations that may have pins. */
   readonly #operations: Set<Operation> = new Set();
   readonly #waiting: Set<Waiting> = new Set();
-  /** The requests that hold pages of an inode and wait for a lease on it. */
-  readonly #pageWaits: Set<{ readonly ino: InodeNumber }> = new Set();
   /** How often all leases have ended. */
   #clearCount = 0;
   /** The operation whose step runs now. */
@@ -130,7 +125,12 @@ export class Leases {
     return this.#recalls.isEmpty || this.#mayGoOn(key, isChange);
   }
 
-  /** The same for a shared lease. `allows` and `isHeld` are false under one. */
+  /** Inside a step. */
+  mustAllowChange(ino: InodeNumber): void {
+    if (!this.allows(ino, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
+  }
+
+  /** As `allows`, for a shared lease. `allows` and `isHeld` are false under one. */
   allowsShared(key: LeaseKey): boolean {
     if (!this.isShared(key)) return false;
     this.#turns.use(key);
@@ -194,16 +194,13 @@ export class Leases {
   /**
    * Runs a step of a request for which the kernel may hold pages locked. To forget the file it
    * waits for these pages, so such a request goes on while the lease is being given back; what it
-   * fills is forgotten after that.
+   * fills is forgotten after that. `isUrgent`: it writes a dirty page back.
    */
-  runForPages<T>(pages: Pages, step: () => T): T {
-    if (!this.#recalls.isEmpty) for (const { gate } of this.#recalls.inTheWay(pages.ino, null)) gate.pass(pages);
+  runForPages<T>(ino: InodeNumber, isUrgent: boolean, step: () => T): T {
+    if (!this.#recalls.isEmpty) for (const { gate } of this.#recalls.inTheWay(ino, null)) gate.pass(isUrgent);
     this.#isForPages = true;
     try {
       return step();
-    } catch (reason) {
-      if (reason instanceof NotLeased) reason.holdsPages = true;
-      throw reason;
     } finally {
       this.#isForPages = false;
     }
@@ -265,23 +262,10 @@ export class Leases {
     return this.#held.get(key)?.isTrusted === true;
   }
 
-  /** The kernel cannot forget its pages before the lease is given back. */
-  isBlocked(key: LeaseKey): boolean {
-    return [...this.#pageWaits].some(({ ino }) => ino === key || slotOfKey(ino) === key);
-  }
-
-  /**
-   * A request that holds pages of the inode waits for a lease on it, which others may have to give
-   * back first.
-   */
-  async waitWithPages(ino: InodeNumber, wait: () => Promise<void>): Promise<void> {
-    const request = { ino };
-    this.#pageWaits.add(request);
-    try {
-      await wait();
-    } finally {
-      this.#pageWaits.delete(request);
-    }
+  /** Ends the turn on the file if another mount waits to read it. True if others read it, or will. */
+  admitReaders(ino: InodeNumber): boolean {
+    this.#recalls.admitReaders(ino);
+    return this.isHeld(ino) && !this.mayChange(ino);
   }
 
   /** Whether this mount and others take turns in changing the inode. */

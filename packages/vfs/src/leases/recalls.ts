@@ -27,8 +27,6 @@ export interface GivingBack
     Pick<EarlyReturnsParts, "isInUse" | "hurry">,
     Pick<TreeSweepsParts, "cachedCountIn"> {
   readonly clock: Clock;
-  /** The kernel locks so many bytes of a file as one. */
-  readonly pageBytes: number;
   readonly isOpen: (ino: LeaseKey) => boolean;
   readonly openInodes: () => readonly LeaseKey[];
   /** Submits the changes that this mount holds back under any lease. */
@@ -79,6 +77,8 @@ export class Recalls {
   readonly #pending: Map<LeaseKey, PendingRecall> = new Map();
   /** Recalls of leases whose grant is still on its way. */
   readonly #early: Map<LeaseKey, Recall[]> = new Map();
+  /** Recalls that wait for the end of a turn. */
+  readonly #delayed: Map<LeaseKey, Recall> = new Map();
 
   constructor(parts: GivingBack, state: RecallsState) {
     this.#parts = parts;
@@ -222,19 +222,29 @@ export class Recalls {
     for (const key of [...this.#pending.keys()]) this.#end(key);
   }
 
+  admitReaders(key: LeaseKey): void {
+    const { held, turns } = this.#state;
+    const recall = this.#delayed.get(key);
+    if (recall?.mode !== "read" || held.get(key)?.number !== recall.number) return;
+    turns.end(key);
+    this.recall(recall);
+  }
+
   /** True: the recall comes again when the turn of this mount has ended. */
   #isInTurn(recall: Recall): boolean {
     const { held, turns } = this.#state;
     const leftMs = turns.leftMs(recall.key);
     if (leftMs === 0) return false;
+    this.#delayed.set(recall.key, recall);
     this.#parts.clock.after(leftMs, () => {
+      if (this.#delayed.get(recall.key) === recall) this.#delayed.delete(recall.key);
       if (held.get(recall.key)?.number === recall.number) this.recall(recall);
     });
     return true;
   }
 
   #newRecall(mode: LeaseMode, isWanted: boolean): PendingRecall {
-    return { mode, isWanted, isUnderWay: false, gate: new PageGate(this.#parts.pageBytes), given: Promise.withResolvers() };
+    return { mode, isWanted, isUnderWay: false, gate: new PageGate(), given: Promise.withResolvers() };
   }
 
   #begin(key: LeaseKey, mode: LeaseMode, isWanted: boolean): void {
@@ -287,7 +297,7 @@ export class Recalls {
   #end(key: LeaseKey): void {
     const recall = this.#pending.get(key);
     this.#pending.delete(key);
-    recall?.gate.admit("all");
+    recall?.gate.open();
     recall?.given.resolve();
   }
 }

@@ -2,16 +2,12 @@
  * Gives a slot or an inode back: the kernel forgets what it may not keep of it, then nothing of it
  * is cached here any more.
  *
- * To forget pages the kernel waits until nobody holds them locked, and it holds some locked while a
- * request for them waits for its answer. So these requests are answered meanwhile, and what they
- * filled is forgotten in another round, in which only requests for these pages go on. Otherwise
- * slow reads would cause one round after another.
- *
- * One kind cannot be answered: a
- * request that needs a lease which this mount gets only after it gave this one back. Then nobody
- * waits for the kernel (docs/internals/leases.md).
+ * Requests for pages go on under the lease while the kernel drops the pages. What they have filled
+ * is dropped in another round, in which new requests wait. A drop goes around the pages of requests
+ * that wait (kernel-pages.ts).
+ * Invariant: a lease goes back only when the kernel has no valid page of the open files under it.
  */
-import { isSlotKey, slicesOf, slotOfKey, waitAtMost } from "@cfs/core";
+import { assert, isSlotKey, slicesOf, slotOfKey, waitAtMost } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Durability } from "../commands/durability.ts";
@@ -19,6 +15,8 @@ import type { Entries } from "../operations/entries.ts";
 import type { References } from "../operations/references.ts";
 import type { Remote } from "../remote.ts";
 import type { Invalidation } from "../vfs.ts";
+import { allPagesOf } from "./kernel-pages.ts";
+import type { KernelPages } from "./kernel-pages.ts";
 import type { Leases } from "./leases.ts";
 import type { PageGate } from "./page-gate.ts";
 import type { GivingBack } from "./recalls.ts";
@@ -31,29 +29,28 @@ export interface SlotForgettingParts {
   readonly references: References;
   readonly entries: Entries;
   readonly leases: Leases;
+  readonly kernelPages: KernelPages;
   readonly clock: Clock;
+  /** The lease on these open files has gone back. */
+  readonly onUnleased: (inos: readonly InodeNumber[]) => void;
   readonly invalidate: (what: Invalidation, done: () => void) => void;
 }
 
 /**
- * So long requests for pages are held back before the kernel may be waiting for one of them,
- * milliseconds.
- */
-const patienceMs = 5;
-/**
- * A request for other pages can block the kernel too, for example when its queue is full. So all
- * requests go on when a round takes twice as long as the last one, within these bounds.
+ * Waiting requests can fill the queue of the kernel, and so block one that holds pages. So they go
+ * on when a round takes twice as long as the last one, within these bounds.
  */
 const stallMsMin = 100;
 const stallMsMax = 2_000;
+/** Writes that wait for a better lease cannot go on. After so long they fail with EINTR. */
+const deadlockMs = 10_000;
 /** The kernel may know millions of inodes, and an invalidation on its way takes about 1 KiB. */
 export const invalidationsMax = 2_048;
 
 /** `partsOf`: the parts exist only after the leases do. */
-export function givingBack(clock: Clock, pageBytes: number, partsOf: () => SlotForgettingParts): GivingBack {
+export function givingBack(clock: Clock, partsOf: () => SlotForgettingParts): GivingBack {
   return {
     clock,
-    pageBytes,
     isOpen: (ino) => partsOf().references.isOpen(ino as InodeNumber),
     contentsOf: (slot) => contentsOf(partsOf(), slot),
     knownToKernel: (slots) => partsOf().references.lookedUpIn(slots),
@@ -81,26 +78,31 @@ function openOf({ references }: SlotForgettingParts, key: LeaseKey): readonly In
 }
 
 export async function forgetLease(parts: SlotForgettingParts, key: LeaseKey, keep: LeaseMode, gate: PageGate): Promise<void> {
-  gate.takeFilled();
+  const { clock, entries, kernelPages } = parts;
   const names = keep === "none" ? forgetTrusted(parts, key) : null;
-  const dropped = keep === "none" ? dropPages(parts, openOf(parts, key)) : invalidateAll(parts, writtenOf(parts, key));
-  if (names === null && dropped === null) return;
-  let roundMs = 0;
-  const isForgotten = await forget(parts, key, Promise.all([dropped, names]), () => (roundMs += patienceMs));
-  // Locked pages are no reason to leave old names in the kernel.
-  if (!isForgotten) await names;
-  if (!isForgotten || keep !== "none") return;
-  for (let pages = gate.takeFilled(); pages.length > 0; pages = gate.takeFilled()) {
-    const stallMs = Math.min(Math.max(2 * roundMs, stallMsMin), stallMsMax);
-    const onWait = (): void => {
-      if (roundMs === 0) gate.admit(pages);
-      else if (roundMs >= stallMs) gate.admit("all");
-      roundMs += patienceMs;
-    };
-    roundMs = 0;
-    gate.admit([]);
-    if (!(await forget(parts, key, invalidateAll(parts, pages), onWait))) return;
+  // If others only read, what programs wrote through maps has to come.
+  let files = openOf(parts, key).filter((ino) => keep === "none" || entries.isOpenForWriting(ino));
+  if (names === null && files.length === 0) return;
+  for (let stallMs = stallMsMin, round = 0; round === 0 || files.length > 0; round++) {
+    const [dropping, beginMs] = [files, clock.monotonicMs()];
+    const dropped = Promise.all([names, ...dropping.map((ino) => kernelPages.drop(allPagesOf(ino)))]);
+    if (round > 0 && !(await endsWithin(clock, stallMs, dropped))) gate.open();
+    while (!(await endsWithin(clock, deadlockMs, dropped))) for (const ino of dropping) kernelPages.withdrawWrites(ino);
+    if (keep !== "none") return;
+    gate.close();
+    stallMs = Math.min(Math.max(2 * (clock.monotonicMs() - beginMs), stallMsMin), stallMsMax);
+    files = openOf(parts, key).filter((ino) => kernelPages.mayHaveAny(ino));
   }
+}
+
+async function endsWithin(clock: Clock, limitMs: number, work: Promise<unknown>): Promise<boolean> {
+  let hasEnded = false;
+  await waitAtMost(
+    clock,
+    limitMs,
+    work.then(() => (hasEnded = true)),
+  );
+  return hasEnded;
 }
 
 /**
@@ -113,13 +115,21 @@ function release(parts: SlotForgettingParts, lease: GrantedLease, { kept, isAhea
   const isUnused = state.inUse(lease.key)?.every((ino) => writable.has(ino)) === true;
   if (lease.mode === "none") state.dropUnleased(lease.key);
   const open = lease.mode === "none" ? openOf(parts, lease.key).filter((ino) => !leases.isHeld(ino)) : [];
+  for (const ino of open) assert(!parts.kernelPages.mayHaveAny(ino), "a release leaves no valid page in the kernel");
+  if (isAhead && isUnused) mustPassNoWrite(parts, [lease], writable);
   references.report(open);
   remote.releaseLease(lease, open, { kept, isAhead: isAhead && isUnused });
+  parts.onUnleased(open);
 }
 
 /** The same for leases that cover no open file. Those of one slot share a message. */
-function releaseClosed({ state, remote }: SlotForgettingParts, leases: readonly GrantedLease[]): void {
+function releaseClosed(parts: SlotForgettingParts, leases: readonly GrantedLease[]): void {
+  const { state, remote } = parts;
   const used = new Set(leases.filter(({ key }) => state.inUse(key)?.length !== 0));
+  mustPassNoWrite(
+    parts,
+    leases.filter((lease) => !used.has(lease)),
+  );
   for (const { key, mode } of leases) if (mode === "none") state.dropUnleased(key);
   for (const group of Map.groupBy(leases, ({ key }) => (remote.sharesWork === true ? slotOfKey(key) : key)).values()) {
     const [first, ...along] = group as [GrantedLease, ...GrantedLease[]];
@@ -127,36 +137,16 @@ function releaseClosed({ state, remote }: SlotForgettingParts, leases: readonly 
   }
 }
 
-/** False when the kernel cannot do it before the lease is given back. */
-async function forget(
-  { leases, clock }: SlotForgettingParts,
-  key: LeaseKey,
-  forgotten: Promise<unknown> | null,
-  onWait: () => void,
-): Promise<boolean> {
-  let isDone = false;
-  const done = Promise.resolve(forgotten).then(() => {
-    isDone = true;
-  });
-  while (!isDone) {
-    await waitAtMost(clock, patienceMs, done);
-    if (isDone) break;
-    if (leases.isBlocked(key)) return false;
-    onWait();
-  }
-  return true;
+/** The cache has called these leases unused. The list of commands on their way must agree. */
+function mustPassNoWrite({ durability }: SlotForgettingParts, leases: readonly GrantedLease[], kept?: ReadonlySet<LeaseKey>): void {
+  const keys = new Set(leases.map(({ key }) => key));
+  const isReleased = (ino: number): boolean => (keys.has(ino) || keys.has(slotOfKey(ino))) && kept?.has(ino) !== true;
+  assert(!durability.hasWriteTo(isReleased), "a release passes no write that has used its lease");
 }
 
 /** Null when there is nothing to forget. */
 function invalidateAll({ invalidate }: SlotForgettingParts, what: readonly Invalidation[]): Promise<unknown> | null {
   return what.length === 0 ? null : Promise.all(what.map((one) => new Promise<void>((resolve) => invalidate(one, resolve))));
-}
-
-function dropPages(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<unknown> | null {
-  return invalidateAll(
-    parts,
-    inodes.map((ino) => ({ kind: "inode", ino })),
-  );
 }
 
 /** These wait for no request, so one turn never holds up the next. */
@@ -177,13 +167,6 @@ function forgetTrusted(parts: SlotForgettingParts, key: LeaseKey): Promise<void>
 
 /** All leases have ended. The pages of a closed file go when it is opened again. */
 export async function forgetAllSlots(parts: SlotForgettingParts): Promise<void> {
-  const { references } = parts;
-  await Promise.all([dropPages(parts, references.open()), forgetNamesAndAttributes(parts, references.lookedUp())]);
-}
-
-/** Others will read: what programs wrote through maps has to come. */
-function writtenOf(parts: SlotForgettingParts, key: LeaseKey): Invalidation[] {
-  return openOf(parts, key)
-    .filter((ino) => parts.entries.isOpenForWriting(ino))
-    .map((ino) => ({ kind: "inode", ino }));
+  const { references, kernelPages } = parts;
+  await Promise.all([...references.open().map((ino) => kernelPages.abandon(ino)), forgetNamesAndAttributes(parts, references.lookedUp())]);
 }

@@ -19,18 +19,20 @@ import type { PartialState } from "../cache/partial-state.ts";
 import { cutResult, emptyResult, memoryResult } from "../cache/read-results.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
+import type { LatchedErrors } from "../commands/latched-errors.ts";
 import { quickError } from "../commands/quick-error.ts";
 import { newQuestion } from "../commands/space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import { pieceBytesMax } from "../commands/write-memory.ts";
+import type { WriteMemory } from "../commands/write-memory.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
-import { NotLeased } from "../leases/leases.ts";
+import { allPagesOf } from "../leases/kernel-pages.ts";
+import type { KernelPages, PageRequest, Pages } from "../leases/kernel-pages.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
-import type { WrittenPages } from "../stakes/written-pages.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf, setAttributesOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
@@ -38,6 +40,8 @@ import { DirectoryAtimes } from "./directory-atimes.ts";
 import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
+import { MappedWrites } from "./mapped-writes.ts";
+import type { OpenSizes } from "./open-sizes.ts";
 
 export interface FileContentParts {
   readonly clock: Clock;
@@ -48,7 +52,10 @@ export interface FileContentParts {
   readonly attempts: Attempts;
   readonly runs: WriteRuns;
   readonly staked: StakedContent;
-  readonly writtenPages: WrittenPages;
+  readonly kernelPages: KernelPages;
+  readonly sizes: OpenSizes;
+  readonly pool: Pick<WriteMemory, "copy">;
+  readonly errors: () => LatchedErrors;
   readonly space: SpaceGate;
   readonly leases: Leases;
   readonly locks: FileLocks;
@@ -66,6 +73,7 @@ export interface FileContentOptions {
 }
 
 const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
+const writingBack: WriteOptions = { killSetId: false, fromPageCache: true };
 
 /**
  * The file has no hole, and no space behind its end. So its allocated bytes are its size, and
@@ -77,13 +85,16 @@ function isDense(inode: Inode, cached: CachedInode): boolean {
 
 export class FileContent {
   readonly directoryAtimes: DirectoryAtimes;
+  readonly mapped: MappedWrites;
   readonly #reader: DataReader;
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #attempts: Attempts;
   readonly #runs: WriteRuns;
   readonly #staked: StakedContent;
-  readonly #writtenPages: WrittenPages;
+  readonly #kernelPages: KernelPages;
+  readonly #sizes: OpenSizes;
+  readonly #pool: FileContentParts["pool"];
   readonly #space: SpaceGate;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
@@ -105,7 +116,9 @@ export class FileContent {
     this.#attempts = parts.attempts;
     this.#runs = parts.runs;
     this.#staked = parts.staked;
-    this.#writtenPages = parts.writtenPages;
+    this.#kernelPages = parts.kernelPages;
+    this.#sizes = parts.sizes;
+    this.#pool = parts.pool;
     this.#space = parts.space;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
@@ -114,6 +127,17 @@ export class FileContent {
     this.#lazyAtimes = parts.lazyAtimes;
     this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
     this.#options = options;
+    this.mapped = new MappedWrites(
+      {
+        ...parts,
+        read: (file, { offsetBytes, lengthBytes }) => this.#readAt({ ...file, flags: file.flags | openNoAtime }, offsetBytes, lengthBytes),
+        write: (file, offsetBytes, data, question) => {
+          this.#locks.refuseIfLost(file);
+          this.#writeAt(file, offsetBytes, data, writingBack, question);
+        },
+      },
+      options,
+    );
   }
 
   /** The inode of an open file, inside a step. */
@@ -128,12 +152,25 @@ export class FileContent {
   read(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     if (offsetBytes < 0 || lengthBytes < 0) throw quickError("INVALID", `read of ${lengthBytes} bytes at ${offsetBytes}`);
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
-    const step = (): Awaitable<ReadResult> => this.#leases.runForPages(pages, () => this.#readAt(file, offsetBytes, lengthBytes, wait));
-    if (wait?.isDirect !== true) file.hasCached = true;
-    const written = wait?.isDirect === true ? null : this.#writtenPages.whenReadable(pages);
-    if (written !== null) return written.then(() => this.#attempts.run(step));
-    const collected = this.#attempts.gate === null ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
-    return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
+    const request: PageRequest | null = wait?.isDirect === true ? null : { pages, kind: "read", hasRun: false };
+    const step = (): Awaitable<ReadResult> => {
+      this.mapped.mustBeStored(pages);
+      if (request !== null) this.#kernelPages.mustFollowWrites(pages);
+      const result = this.#leases.runForPages(file.ino, false, () => this.#readAt(file, offsetBytes, lengthBytes, wait));
+      if (request === null) return result;
+      request.hasRun = true;
+      this.#kernelPages.filled(request);
+      return result;
+    };
+    if (request === null) {
+      const mayCollect = this.#attempts.gate === null && !this.mapped.areWaiting(file.ino);
+      const collected = mayCollect ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
+      return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
+    }
+    file.hasCached = true;
+    const result = this.#attempts.run(step);
+    if (result instanceof Promise) this.#kernelPages.hold(request, result);
+    return result;
   }
 
   #readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
@@ -178,7 +215,7 @@ export class FileContent {
   sendAtime(inode: Inode): void {
     const { ino } = inode;
     const atime = inode.nlink > 0 ? this.#lazyAtimes.of(inode) : null;
-    if (atime !== null && !this.#leases.allows(ino, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
+    if (atime !== null) this.#leases.mustAllowChange(ino);
     this.#lazyAtimes.drop(ino);
     if (atime !== null) this.#applyAtime(inode, atime);
   }
@@ -204,28 +241,62 @@ export class FileContent {
     if (offsetBytes < 0) throw quickError("INVALID", `write at ${offsetBytes}`);
     if (data.length === 0) return 0;
     if (data.length > pieceBytesMax) return this.#writePieces(file, offsetBytes, data, options);
-    const space = newQuestion();
-    let bytes = data;
-    let isWritten = false;
-    let isStaked = false;
+    file.hasWritten = true;
+    const pages: Pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length };
+    if (options.fromPageCache && (this.#leases.tenureOf(file.ino) === undefined || this.mapped.areWaiting(file.ino)))
+      return this.mapped.write(file, pages, data);
+    const kind = options.fromPageCache ? "writeBack" : options.fillsPages === true ? "write" : "direct";
+    return this.#write(file, { pages, kind, hasRun: false }, data, options);
+  }
+
+  #write(file: FileHandle, request: PageRequest, data: Uint8Array, options: WriteOptions): Awaitable<number> {
+    const [{ pages, kind }, space] = [request, newQuestion()];
     const appends = (options.appends ?? (file.flags & openAppend) !== 0) && !options.fromPageCache;
-    const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length } as const;
-    const written = this.#commands.change(() =>
-      this.#leases.runForPages(pages, () => {
-        this.#locks.refuseIfLost(file);
-        isStaked = !appends && this.#staked.write(file, offsetBytes, bytes, options, space);
-        const count = isStaked
-          ? bytes.length
-          : this.#writeAt(file, appends ? this.inodeOf(file.ino).sizeBytes : offsetBytes, bytes, options, space);
-        isWritten = true;
-        return count;
-      }),
-    );
+    let bytes = data;
+    let isStaked = false;
+    /** Pages that the write leaves wrong. */
+    let wrong: Pages | null = null;
+    const step = (): number => {
+      this.#locks.refuseIfLost(file);
+      this.mapped.mustBeStored(pages);
+      isStaked = !appends && this.#staked.write(file, pages.offsetBytes, bytes, options, space);
+      const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
+      if (!isStaked) this.#writeAt(file, offsetBytes, bytes, options, space);
+      request.hasRun = true;
+      if (isStaked || kind !== "write") return bytes.length;
+      this.#kernelPages.filled(request);
+      if (this.#kernelPages.mayLack(pages)) wrong = pages;
+      // The kernel has put the bytes where it thought that the file ends.
+      if (offsetBytes !== pages.offsetBytes) wrong = { ...pages, offsetBytes: Math.min(offsetBytes, pages.offsetBytes), lengthBytes: 0 };
+      return bytes.length;
+    };
+    const changed = this.#commands.change(() => this.#leases.runForPages(file.ino, kind === "writeBack", step));
+    const mustBeAccepted = (isStaked || !request.hasRun) && this.#staked.isSpaceShort;
+    let written = mustBeAccepted ? this.#staked.whenAccepted(file.ino, changed, () => isStaked) : changed;
+    if (wrong === null && !(written instanceof Promise)) return written;
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
-    if (!isWritten)
-      bytes = options.fillsPages === true ? this.#writtenPages.noteWaiting(pages, data, written as Promise<number>) : new Uint8Array(data);
-    const mayBeStaked = isStaked || !isWritten;
-    return mayBeStaked && this.#staked.isSpaceShort ? this.#staked.whenAccepted(file.ino, written, () => isStaked) : written;
+    const copy = request.hasRun || kind !== "write" ? null : this.#pool.copy(data);
+    if (!request.hasRun) bytes = copy?.parts[0] ?? new Uint8Array(data);
+    if (changed instanceof Promise) request.withdraw = () => this.#commands.withdraw(changed);
+    if (kind === "write") {
+      const dropped = (count: number): Awaitable<number> =>
+        wrong === null ? count : this.#kernelPages.dropWritten(wrong).then(() => count);
+      written = Promise.resolve(written).then(dropped);
+      if (copy !== null) written = written.finally(() => copy.release());
+    }
+    this.#kernelPages.hold(request, written as Promise<number>);
+    return written;
+  }
+
+  /** The kernel writes no dirty page back during a truncate, so a recall may wait for this one. */
+  truncating<T>(ino: InodeNumber, truncate: () => Awaitable<T>): Awaitable<T> {
+    const result = this.#leases.runForPages(ino, true, truncate);
+    if (!(result instanceof Promise)) return result;
+    this.#kernelPages.hold(
+      { pages: allPagesOf(ino), kind: "direct", hasRun: false, withdraw: () => this.#commands.withdraw(result) },
+      result,
+    );
+    return result;
   }
 
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {
@@ -244,7 +315,7 @@ export class FileContent {
   }
 
   /** Inside a step: the write, with the spill before it where one is needed. */
-  #writeAt(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, space: SpaceQuestion): number {
+  #writeAt(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, space: SpaceQuestion): void {
     const inode = this.inodeOf(file.ino);
     if (offsetBytes + data.length > fileSizeMax) throw quickError("FILE_TOO_LARGE", `write of ${data.length} bytes at ${offsetBytes}`);
     file.guard?.(inode.xattrNames, offsetBytes, this.#state);
@@ -259,10 +330,10 @@ export class FileContent {
     }
     // The kernel asks for this with every write of an ordinary user, and such writes do not join.
     const killSetId = options.killSetId && (inode.mode & (setUid | setGid)) !== 0;
+    if (offsetBytes + data.length > inode.sizeBytes) this.#sizes.grown(inode.ino);
     this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
     charge?.();
     this.#leases.wrote(inode.ino, data.length);
-    return data.length;
   }
 
   /** Inside a step, for a write. Only bytes that are not allocated yet need credit. */

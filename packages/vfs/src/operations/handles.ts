@@ -31,6 +31,11 @@ export interface FileHandle {
   guard?: ChangeGuard;
   /** It has read for a cache. */
   hasCached?: true;
+  hasWritten?: true;
+}
+
+export function canRead(file: FileHandle): boolean {
+  return (file.flags & openAccessMask) !== openWriteOnly;
 }
 
 export function canWrite(file: FileHandle): boolean {

@@ -11,6 +11,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import type { CachedInode } from "../cache/inode-cache.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import { UseReports } from "../cache/use-reports.ts";
 import type { Attempts } from "../commands/attempts.ts";
@@ -33,6 +34,7 @@ import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
 import {
+  canRead,
   canWrite,
   HandleTable,
   openAccessMask,
@@ -90,6 +92,8 @@ export class OpenFiles {
   readonly #spread: SpreadFiles;
   /** By handle, as of its open. A recall drops the hint, and a stake does not bring it back. */
   readonly #writers: Map<number, { readonly directory: InodeNumber | 0; readonly wasEmpty: boolean }> = new Map();
+  /** By handle: the record under which its open drops the pages. */
+  readonly #dropping: Map<number, CachedInode> = new Map();
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors;
   #lastHandle = 0;
@@ -134,6 +138,13 @@ export class OpenFiles {
   get mayBeMapped(): readonly InodeNumber[] {
     const files = [...this.files.all()].filter(({ flags }) => (flags & openAccessMask) === openReadWrite);
     return [...new Set(files.map(({ ino }) => ino))];
+  }
+
+  /** Those of the files that a handle can read, and that none has written. */
+  onlyRead(inos: readonly InodeNumber[]): readonly InodeNumber[] {
+    if (inos.length === 0) return inos;
+    const handles = Map.groupBy(this.files.all(), ({ ino }) => ino);
+    return inos.filter((ino) => handles.get(ino)?.some(canRead) === true && !handles.get(ino)?.some(({ hasWritten }) => hasWritten));
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
@@ -185,7 +196,7 @@ export class OpenFiles {
         ahead: null,
       }));
       this.#references.addOpen(ino);
-      return { handle: opened.handle, keepCache: this.#hasPages(ino, caller) && !this.#content.isAtimeDue(inode), direct: false };
+      return { handle: opened.handle, keepCache: this.#hasPages(opened) && !this.#content.isAtimeDue(inode), direct: false };
     });
   }
 
@@ -201,6 +212,7 @@ export class OpenFiles {
     if (file === null) return null;
     if (canWrite(file)) this.noteClose(file);
     this.#writers.delete(handle);
+    this.#dropping.delete(handle);
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
@@ -208,9 +220,12 @@ export class OpenFiles {
     return file;
   }
 
-  releaseDirectory(handle: number): void {
+  /** Null when it was not open. */
+  releaseDirectory(handle: number): InodeNumber | null {
     const directory = this.directories.close(handle);
+    this.#dropping.delete(handle);
     if (directory !== null) this.#references.removeOpen(directory.ino);
+    return directory?.ino ?? null;
   }
 
   /** Throws the error that this handle has not reported yet. */
@@ -306,26 +321,36 @@ export class OpenFiles {
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
-    const keepCache = this.#hasPages(ino, caller) && !mustSeeReads && !isExecuted;
     const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
     // mmap(2) needs a descriptor that can read.
     const mayBeDirect = (flags & openAccessMask) === openWriteOnly || this.#options.mayMapDirect();
     const direct = mayBeDirect && ((this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId));
+    // A direct write leaves older pages valid before Linux 6.6, and where the kernel's offset of an
+    // append is wrong. The front end knows only the pages that come from now on.
+    const mayLeavePages = (direct || mustSeeWrites) && canWrite(opened) && (isShared || !this.#options.mayMapDirect());
+    const keepCache = this.#hasPages(opened) && !mustSeeReads && !isExecuted && !mayLeavePages;
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
   }
 
   /**
    * Pages that the kernel has of an inode are good when they came while this mount had the lease,
-   * without a break.
+   * without a break. The first open under a lease has the kernel drop the others. But the kernel does
+   * that some time after the reply, so each open asks for it until one handle is `used`.
    */
-  #hasPages(ino: InodeNumber, caller: Caller): boolean {
+  #hasPages({ handle, ino, caller }: FileHandle | DirectoryHandle): boolean {
     // The kernel drops no pages at an open for a command, such as `cfs warmup`.
     if (caller.pid === 0 && caller.groups !== null) return false;
     const cached = this.#state.peekInode(ino);
-    if (cached === undefined) return false;
-    const { hasPages } = cached;
+    if (cached?.hasPages === false) this.#dropping.set(handle, cached);
+    return cached?.hasPages === true;
+  }
+
+  /** The kernel reads or writes through the handle. So it has finished the open. */
+  used(handle: number): void {
+    const cached = this.#dropping.get(handle);
+    if (cached === undefined) return;
     cached.hasPages = true;
-    return hasPages;
+    this.#dropping.delete(handle);
   }
 
   #created(inode: Inode, file: OpenFile): Created {

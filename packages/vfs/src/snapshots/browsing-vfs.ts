@@ -246,6 +246,10 @@ export class BrowsingVfs implements Vfs {
     return ino > 0 && this.#live.isOpenForWriting(ino);
   }
 
+  isOpen(ino: InodeNumber): boolean {
+    return ino > 0 && this.#live.isOpen(ino);
+  }
+
   isShared(ino: InodeNumber): boolean {
     return ino > 0 && this.#live.isShared(ino);
   }

@@ -19,7 +19,7 @@ import { WritePattern } from "./write-pattern.ts";
 
 export interface StakesParts {
   readonly remote: Pick<Remote, "askStake" | "sharesWork" | "leaseLeftMs">;
-  readonly leases: Pick<Leases, "isHeld" | "tenureOf" | "isContested" | "contest" | "endTurn" | "waitWithPages">;
+  readonly leases: Pick<Leases, "isHeld" | "tenureOf" | "isContested" | "contest" | "endTurn">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -109,7 +109,7 @@ export class Stakes {
     if (question.isRefused === true || !this.#mayAsk(ino, offsetBytes + lengthBytes)) return null;
     const stake = this.#stakes.get(ino);
     if (stake?.ranges.covers(stake, offsetBytes, offsetBytes + lengthBytes) === true) return stake.inode;
-    throw new MustWait(() => leases.waitWithPages(ino, () => this.#widen(file, offsetBytes, lengthBytes, question)), true);
+    throw new MustWait(() => this.#widen(file, offsetBytes, lengthBytes, question), true);
   }
 
   /** The others need not wait for a turn of writes that a stake would serve too. */

@@ -28,7 +28,6 @@ export function allLeased(): Leases {
 export function idleParts(clock: Clock): LeasesParts {
   return {
     clock,
-    pageBytes: 4096,
     take: () => Promise.resolve(),
     isOpen: () => false,
     contentsOf: () => ({ written: [], open: [], cached: [] }),

@@ -32,7 +32,7 @@ export class CallError extends Error {
 
 export interface KernelSide {
   /** Resolves when the kernel has acted on the message. */
-  take(notification: Buffer): Promise<void>;
+  take(notification: Buffer, endsAtLock: boolean): Promise<void>;
   readonly isWalkingPath: boolean;
   readonly isCheckingRights: boolean;
 }
@@ -93,12 +93,12 @@ export class FuseLink extends MemoryKernel {
     return failureCount;
   }
 
-  override async notify(messages: Uint8Array): Promise<readonly number[]> {
+  override async notify(messages: Uint8Array, lane?: "apart" | "unlessLocked"): Promise<readonly number[]> {
     const all = Buffer.from(messages);
     const results: number[] = [];
     await this.pass(switchUs);
     for (let at = 0; at < all.length; at += all.readUInt32LE(at)) {
-      await this.#kernel.take(all.subarray(at, at + all.readUInt32LE(at)));
+      await this.#kernel.take(all.subarray(at, at + all.readUInt32LE(at)), lane === "unlessLocked");
       results.push(0);
     }
     return results;

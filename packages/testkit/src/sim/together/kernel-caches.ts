@@ -11,6 +11,8 @@ import type { Mounted } from "../mount/mount-node.ts";
 import { CallError, FuseLink } from "./fuse-link.ts";
 
 export const pageBytes = 4096;
+/** After so long a mount sees that a notification sleeps on the lock of a page. */
+const lockSeenUs = 3_000;
 
 interface Dentry {
   /** Null: the name is missing. */
@@ -34,8 +36,8 @@ export class KernelInode {
   useCount = 0;
   /** The lock of a directory, or that of the pages of a file. */
   lock: Promise<void> | null = null;
-  /** A write locks only its last page. Null: the lock counts for all. */
-  lockedPage: number | null = null;
+  /** The pages that the request under `lock` has locked. A write locks only its last one. */
+  lockedPages: readonly [first: number, end: number] = [0, 0];
   listing: readonly string[] | null = null;
   readonly names: Map<string, Dentry> = new Map();
   readonly pages: Map<number, Buffer> = new Map();
@@ -79,7 +81,7 @@ export class KernelCaches {
     this.link = new FuseLink(sim, mounted, this);
   }
 
-  async take(message: Buffer): Promise<void> {
+  async take(message: Buffer, endsAtLock: boolean): Promise<void> {
     const code = message.readUInt32LE(4);
     const inode = this.#inodes.get(message.readBigUInt64LE(16));
     if (inode === undefined || code === notifyCode.prune) return;
@@ -96,9 +98,13 @@ export class KernelCaches {
     inode.untilUs = 0;
     if (offsetBytes < 0) return;
     const lengthBytes = Number(message.readBigUInt64LE(32));
-    const endsBeforeLock = lengthBytes > 0 && offsetBytes + lengthBytes <= (inode.lockedPage ?? 0) * pageBytes;
-    if (inode.isFile && !endsBeforeLock) await inode.lock;
-    inode.dropPages(offsetBytes, lengthBytes);
+    const [first, end] = inode.lockedPages;
+    const meetsLock = offsetBytes < end * pageBytes && (lengthBytes === 0 || offsetBytes + lengthBytes > first * pageBytes);
+    if (inode.lock === null || !meetsLock) return inode.dropPages(offsetBytes, lengthBytes);
+    // The kernel goes up the file, and stops at the first locked page.
+    if (offsetBytes < first * pageBytes) inode.dropPages(offsetBytes, first * pageBytes - offsetBytes);
+    const dropped = inode.lock.then(() => inode.dropPages(offsetBytes, lengthBytes));
+    await (endsAtLock ? this.link.pass(lockSeenUs) : dropped);
   }
 
   async locked<Result>(inodes: readonly KernelInode[], work: () => Promise<Result>): Promise<Result> {

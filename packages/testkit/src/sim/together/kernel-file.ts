@@ -107,14 +107,15 @@ export class KernelFile {
       inode.pages.get(page)?.set(data.subarray(Math.max(0, at), at + pageBytes), Math.max(0, -at));
       isLocked = !inode.pages.has(page);
     }
-    inode.lockedPage = Math.floor((offsetBytes + data.length - 1) / pageBytes);
+    const end = Math.ceil((offsetBytes + data.length) / pageBytes);
+    if (isLocked) inode.lockedPages = [end - 1, end];
     try {
       await this.#caches.locked(isLocked ? [inode] : [], () => this.#transfer("write", offsetBytes, data.length, data));
     } catch (reason) {
       inode.dropPages(offsetBytes, data.length);
       throw reason;
     } finally {
-      inode.lockedPage = null;
+      if (isLocked) inode.lockedPages = [0, 0];
     }
   }
 
@@ -123,7 +124,8 @@ export class KernelFile {
     const { version } = this.#caches;
     let count = 1;
     while (first + count < end && count < requestBytesMax / pageBytes && !inode.pages.has(first + count)) count++;
-    const found = await this.#transfer("read", first * pageBytes, count * pageBytes);
+    inode.lockedPages = [first, first + count];
+    const found = await this.#transfer("read", first * pageBytes, count * pageBytes).finally(() => (inode.lockedPages = [0, 0]));
     const whole = Buffer.concat([found], count * pageBytes);
     for (let at = 0; at < count; at++) inode.pages.set(first + at, whole.subarray(at * pageBytes, (at + 1) * pageBytes));
     if (found.length < whole.length && inode.version <= version)

@@ -233,6 +233,19 @@ describe("the pages of a write", () => {
   });
 });
 
+test("the pages behind the locked one of a waiting write go before the lease", async () => {
+  const { bed, path } = new Scene(await WaitBed.open());
+  const [at, mark] = [100_000, Buffer.from("new")];
+  await bed.run(async () => {
+    await bed.kernel(0).writeFile(path, Buffer.alloc(2 * at));
+    const [one, other] = [await bed.kernel(1).open(path, "r+"), await bed.kernel(2).open(path, "r+")];
+    for (const file of [one, other, one]) await file.read(at, 3);
+    const seen = other.write(at, mark).then(() => one.inode.pages.get(Math.floor(at / 4_096)));
+    await one.write(9, mark);
+    expect([one.isDirect, await seen, await one.read(at, 3)]).toEqual([false, undefined, mark]);
+  });
+});
+
 /** Each meets open writes of all mounts. The last two pages are of mount 3. */
 const meetings: Record<string, (scene: Scene, last: number) => Promise<unknown>> = {
   overwrite: async (scene, last) => {
