@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { link, statfs, unlink, writeFile } from "node:fs/promises";
+import { link, mkdir, statfs, unlink, writeFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
 import { Cluster } from "@cfs/testkit";
@@ -45,6 +45,22 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
   test("a descriptor reads all that was appended", () => expectRight("content.py", "grow", isLong ? 2_000 : 60));
 
   test("a descriptor follows cuts and extensions", () => expectRight("content.py", "resize", isLong ? 2_000 : 60));
+
+  test.each([
+    ["no update under a lock is lost beside other writers", "locked", 150],
+    ["programs that open a changed file together read it new", "together", 10],
+    ["a follower of a log reads no zeros", "tail", 1_000],
+    ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
+    ["RWF_APPEND overwrites nothing", "flagged", 20],
+    ["sendfile and AIO reach the new end of an open file", "ends", 5],
+    ["maps of two mounts keep their own bytes of one page", "rows", 3],
+  ])("%s", (_what, name, rounds) => expectRight("pages.py", name, isLong ? 20 * rounds : rounds));
+
+  test("a failed direct write keeps what the other mount has written", async () => {
+    await mkdir(join(here.path, "failed"));
+    await cluster.cfsMust(["admin", "quota", "set", join(here.path, "failed"), "--bytes", "8M"]);
+    await expectRight("pages.py", "failed", 1);
+  });
 
   test.skipIf(!canPrune)("a name that the other mount has removed does not keep a deleted file", async () => {
     const usedInodes = () => statfs(there.path).then(({ files, ffree }) => files - ffree);

@@ -84,6 +84,10 @@ describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
     expect(await python("content.py", `${name} /mnt/{a,b}/${name} ${20 * scale}`)).toBe("right\n");
   });
 
+  test.each(["locked", "tail", "setfl", "rows"])("the page cache shows no wrong byte: %s", async (name) => {
+    expect(await python("pages.py", `${name} /mnt/{a,b}/${name} ${(name === "rows" ? 2 : 40) * scale}`)).toBe("right\n");
+  });
+
   test.each(["stay", "follow"])("names %s", async (name) => {
     expect(await python("names.py", `${name} /mnt/{a,b}/${name}`)).toBe("right\n");
   });

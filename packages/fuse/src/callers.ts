@@ -151,22 +151,48 @@ const calls = (
 )[process.arch];
 
 /** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
-function callOf(threadId: number): readonly string[] | null {
+function callOf(threadId: number, readsMax: number): readonly string[] | null {
+  let line: string | null = null;
   if (threadId <= 0 || !isOurProc()) return null;
-  for (let count = 0; count < stackReadsMax; count++) {
-    const line = readProc(threadId, "syscall");
-    if (line?.startsWith("running") !== true) return line?.split(" ") ?? null;
-  }
-  return null;
+  for (let count = 0; count < readsMax && (count === 0 || line?.startsWith("running") === true); count++)
+    line = readProc(threadId, "syscall");
+  return line?.split(" ") ?? null;
 }
 
 /** Whether the thread that has sent a truncate is inside a write, and not inside ftruncate(2). */
 export function isInWrite(threadId: number): boolean | null {
-  const number = Number(callOf(threadId)?.[0]);
+  const number = Number(callOf(threadId, stackReadsMax)?.[0]);
   const stack = threadId > 0 && isOurProc() ? (readProc(threadId, "stack") ?? "") : "";
   if (/ fuse_(direct_IO|do_truncate)\b/.test(stack)) return true;
   if (/ (fuse_setattr|notify_change)\b/.test(stack) || calls?.truncates.includes(number) === true) return false;
   return calls?.writes.includes(number) === true ? true : null;
+}
+
+/** RWF_APPEND and RWF_NOAPPEND of pwritev2(2). */
+const callFlag = { append: 0x10, noAppend: 0x20 };
+const nap = new Int32Array(new SharedArrayBuffer(4));
+const napsMax = 200;
+
+/** What the flags of the thread's call say about its WRITE. The request has only those of the file. */
+export function appendsByCall(threadId: number): boolean | null {
+  let call = callOf(threadId, 4);
+  // A thread that waits for a core shows its stack, and its arguments only when it sleeps.
+  if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId))
+    for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {
+      Atomics.wait(nap, 0, 0, 0.1);
+      call = callOf(threadId, 1);
+    }
+  const flags = calls !== undefined && Number(call?.[0]) === calls.pwritev2 ? Number(call?.[6]) : 0;
+  return (flags & callFlag.append) !== 0 ? true : (flags & callFlag.noAppend) !== 0 ? false : null;
+}
+
+function isOutsidePwritev2(threadId: number): boolean {
+  try {
+    return !/pwritev|vfs_writev/.test(readStack(threadId));
+  } catch {
+    // The thread has ended, or this process may not see its stack.
+    return true;
+  }
 }
 
 /**

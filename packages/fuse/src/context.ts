@@ -38,6 +38,7 @@ export interface Context {
   readonly hasWritebackCache: boolean;
   readonly hasExtendedSetxattr: boolean;
   readonly maxReadBytes: number;
+  readonly maxWriteBytes: number;
   readonly pageBytes: number;
   /** See `SessionOptions.isCheckingRights`. */
   readonly isCheckingRights: (threadId: number) => boolean;

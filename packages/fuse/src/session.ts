@@ -175,6 +175,7 @@ export class FuseSession {
       hasWritebackCache: flags.includes("writebackCache"),
       hasExtendedSetxattr: flags.includes("setxattrExtended"),
       maxReadBytes,
+      maxWriteBytes: this.#options.maxWriteBytes,
       pageBytes: this.#options.pageBytes,
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.invalidate(what),

@@ -208,7 +208,9 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const { ino } = file;
     if (this.onInvalidate === null || !canRead(file) || !this.isShared(ino) || wait?.isInterrupted === true) return undefined;
     const lengthBytes = end < fileSizeMax ? Number(end - begin) + 1 : 0;
-    const mustDrop = begin < fileSizeMax && this.leases.isContested(ino) && this.kernelPages.mayHaveAny(ino);
+    // After an outage or a new worker, the lease has ended before the pages were gone.
+    const mayBeOld = !this.leases.isHeld(ino) || this.kernelPages.isDropping(ino);
+    const mustDrop = begin < fileSizeMax && (mayBeOld || (this.leases.isContested(ino) && this.kernelPages.mayHaveAny(ino)));
     const dropped = mustDrop && this.kernelPages.drop({ ...allPagesOf(ino), offsetBytes: Number(begin), lengthBytes });
     return new Promise((resolve) => {
       // The program has the lock, so a signal does not let the call fail.

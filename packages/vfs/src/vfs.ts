@@ -200,6 +200,10 @@ export interface WriteOptions {
   readonly needsLease?: boolean;
   /** Whether the bytes go to the end of the file, and not to the offset. Default: as the file was opened. */
   readonly appends?: boolean;
+  /** Asks the system call whether it appends. It is costly, and valid until `write` returns. */
+  readonly callAppends?: () => boolean;
+  /** If this is an append, the next write of the handle may be a part of the same call. */
+  readonly mayContinue?: boolean;
   /** Who writes, where `killSetId` asks for its groups; default: who opened the file. */
   readonly caller?: Caller;
 }

@@ -2,6 +2,7 @@
 import { CfsError, type InodeNumber } from "@cfs/core";
 import type { Awaitable, Caller, Entry, OpenFile, ReadResult, WriteOptions } from "@cfs/vfs";
 import { AwaitedChange } from "../awaited-change.ts";
+import { appendsByCall } from "../callers.ts";
 import { undoNothing, Wait, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
 import {
   directLockOwner,
@@ -125,23 +126,19 @@ function read(context: Context, request: Request): void {
 const replyWritten: ReplyWith<number> = (replies, low, upper, count) => replies.count32(low, upper, count);
 
 const fromPageCache: WriteOptions = { killSetId: false, fromPageCache: true, appends: false };
-const appending: WriteOptions = { killSetId: false, fromPageCache: false, appends: true };
 const fromProgram: WriteOptions = { killSetId: false, fromPageCache: false, appends: false };
 const throughPageCache: WriteOptions = { ...fromProgram, fillsPages: true };
 
-/**
- * The kernel chooses the offset of an append as well. Where another mount writes the file too, it may
- * not know the end of it.
- */
-function appendsToShared(context: Context, request: Request): boolean {
-  return (request.u32(32) & openFlag.append) !== 0 && (request.u32(20) & writeFromCache) === 0 && context.vfs.isShared(request.ino);
+function writeOptions(context: Context, request: Request): WriteOptions {
+  const flags = request.u32(20);
+  const plain = (flags & writeFromCache) !== 0 ? fromPageCache : (flags & directLockOwner) === 0 ? throughPageCache : fromProgram;
+  return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
 }
 
-function writeOptions(context: Context, request: Request, appends: boolean): WriteOptions {
-  const flags = request.u32(20);
-  const inPlace = (flags & directLockOwner) === 0 ? throughPageCache : fromProgram;
-  const plain = (flags & writeFromCache) !== 0 ? fromPageCache : appends ? appending : inPlace;
-  return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
+/** The kernel ends a request at its largest size, and at the end of a first page that it lacks. */
+function mayContinue({ pageBytes, maxWriteBytes }: Context, offsetBytes: number, lengthBytes: number, isDirect: boolean): boolean {
+  const endsFirstPage = !isDirect && lengthBytes < pageBytes && (offsetBytes + lengthBytes) % pageBytes === 0;
+  return endsFirstPage || lengthBytes > maxWriteBytes - pageBytes;
 }
 
 /** fuse_write_in: | handle 8 | offset 8 | size 4 | write flags 4 | lock owner 8 | flags 4 | padding 4 |, data. */
@@ -151,8 +148,14 @@ function write(context: Context, request: Request): void {
   const offsetBytes = request.offset64(8);
   const { ino } = request;
   const isDirect = (request.u32(20) & directLockOwner) !== 0;
-  const appends = appendsToShared(context, request);
-  const options = writeOptions(context, request, appends);
+  let options = writeOptions(context, request);
+  let appends = false;
+  // The kernel chooses the offset of an append. Where another mount writes too, it may not know the end.
+  if (!options.fromPageCache && context.vfs.isShared(ino)) {
+    appends = (request.u32(32) & openFlag.append) !== 0;
+    const callAppends = (): boolean => (appends = appendsByCall(request.pid) ?? appends);
+    options = { ...options, appends, callAppends, mayContinue: mayContinue(context, offsetBytes, data.length, isDirect) };
+  }
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();

@@ -29,6 +29,8 @@ export interface PageRequest {
   readonly kind: "read" | "write" | "writeBack" | "direct";
   /** Its step has run, so its pages may become valid. */
   hasRun: boolean;
+  /** A drop was under way at some time since the request came. */
+  hasMetDrop?: boolean;
   /** Of a write-back: has it answered as soon as possible. */
   hurry?: () => void;
   /** Of a write: lets it fail if it has not run. */
@@ -88,6 +90,10 @@ export class KernelPages {
     return file !== undefined && file.fillCount > file.droppedCount;
   }
 
+  isDropping(ino: InodeNumber): boolean {
+    return (this.#files.get(ino)?.drops.size ?? 0) > 0;
+  }
+
   /** Inside the step of a request, when it has succeeded. */
   filled({ kind, pages }: Pick<PageRequest, "kind" | "pages">): void {
     const file = this.#fileOf(pages.ino);
@@ -121,7 +127,16 @@ export class KernelPages {
     const { requests, drops } = this.#fileOf(request.pages.ino);
     const end = (): void => void requests.delete(request);
     requests.set(request, answer.then(end, end));
+    request.hasMetDrop = drops.size > 0;
     for (const onRequest of drops) onRequest(request);
+  }
+
+  /**
+   * The kernel asks for whole pages behind the end only if another mount has cut the file. It takes
+   * the new size from a short answer, but not after a drop, and would then show zeros there.
+   */
+  wouldShowZeros({ pages, hasMetDrop }: PageRequest, sizeBytes: number): boolean {
+    return endOf(pages) - this.#pageBytes >= sizeBytes && (hasMetDrop === true || this.isDropping(pages.ino));
   }
 
   /** For a drop that stalls although it goes around all known locks. */
@@ -162,7 +177,10 @@ export class KernelPages {
     // The attempts before may hang at the pages of this request. The first one that ends counts.
     const onRequest = (request: PageRequest): void => (isInTheWay(request) ? goAround() : request.hurry?.());
     file.drops.add(onRequest);
-    for (const request of file.requests.keys()) request.hurry?.();
+    for (const request of file.requests.keys()) {
+      request.hasMetDrop = true;
+      request.hurry?.();
+    }
     if ([...file.requests.keys()].some(isInTheWay)) goAround();
     else this.#parts.invalidate(isAll ? { kind: "inode", ino: pages.ino } : pages, dropped.resolve);
     await dropped.promise;

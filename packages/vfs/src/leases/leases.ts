@@ -187,6 +187,11 @@ export class Leases {
     return this.#pins.overlap(ino);
   }
 
+  /** The kernel is forgetting the inode, and nothing can keep its lease any more. */
+  isLeaving(ino: InodeNumber): boolean {
+    return !this.#recalls.isEmpty && this.#recalls.inTheWay(ino, null).some(({ isUnderWay }) => isUnderWay);
+  }
+
   isRecalled(ino: InodeNumber): boolean {
     return !this.#recalls.isEmpty && this.#recalls.inTheWay(ino, null).length > 0;
   }
@@ -364,10 +369,10 @@ export class Leases {
   /**
    * Keeps an inode while something that a step began still uses it; call the result once to end
    * that. A recall waits only for earlier holds, because reads that overlap would never let it
-   * begin.
+   * begin. With `isFirm` it waits for this one too, unless it is under way.
    */
-  hold(ino: InodeNumber): () => void {
-    if (this.isRecalled(ino)) return () => undefined;
+  hold(ino: InodeNumber, isFirm = false): () => void {
+    if (isFirm ? this.isLeaving(ino) : this.isRecalled(ino)) return () => undefined;
     const clearCount = this.#clearCount;
     this.#pins.add(ino);
     return () => (clearCount === this.#clearCount ? this.#letGo(ino) : undefined);

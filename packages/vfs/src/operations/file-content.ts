@@ -28,8 +28,10 @@ import type { WriteMemory } from "../commands/write-memory.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
 import { allPagesOf } from "../leases/kernel-pages.ts";
 import type { KernelPages, PageRequest, Pages } from "../leases/kernel-pages.ts";
+import { NotLeased } from "../leases/leases.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
+import { SplitAppends } from "../leases/split-appends.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
@@ -94,6 +96,7 @@ export class FileContent {
   readonly #staked: StakedContent;
   readonly #kernelPages: KernelPages;
   readonly #sizes: OpenSizes;
+  readonly #splitAppends: SplitAppends;
   readonly #pool: FileContentParts["pool"];
   readonly #space: SpaceGate;
   readonly #leases: Leases;
@@ -118,6 +121,7 @@ export class FileContent {
     this.#staked = parts.staked;
     this.#kernelPages = parts.kernelPages;
     this.#sizes = parts.sizes;
+    this.#splitAppends = new SplitAppends(parts);
     this.#pool = parts.pool;
     this.#space = parts.space;
     this.#leases = parts.leases;
@@ -152,11 +156,19 @@ export class FileContent {
   read(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     if (offsetBytes < 0 || lengthBytes < 0) throw quickError("INVALID", `read of ${lengthBytes} bytes at ${offsetBytes}`);
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
+    file.hasRead = true;
+    // Only a kernel says that a read is not direct.
+    const mayShowZeros = wait?.isDirect === false && !this.#options.kernelOwnsTimes;
     const request: PageRequest | null = wait?.isDirect === true ? null : { pages, kind: "read", hasRun: false };
     const step = (): Awaitable<ReadResult> => {
       this.mapped.mustBeStored(pages);
       if (request !== null) this.#kernelPages.mustFollowWrites(pages);
-      const result = this.#leases.runForPages(file.ino, false, () => this.#readAt(file, offsetBytes, lengthBytes, wait));
+      const result = this.#leases.runForPages(file.ino, false, () => {
+        // After a read-ahead the kernel asks again, and then takes the size.
+        if (mayShowZeros && request !== null && this.#kernelPages.wouldShowZeros(request, this.inodeOf(file.ino).sizeBytes))
+          throw quickError("IO", `another mount has cut inode ${file.ino} during this read`);
+        return this.#readAt(file, offsetBytes, lengthBytes, wait);
+      });
       if (request === null) return result;
       request.hasRun = true;
       this.#kernelPages.filled(request);
@@ -249,9 +261,18 @@ export class FileContent {
     return this.#write(file, { pages, kind, hasRun: false }, data, options);
   }
 
+  #appends(file: FileHandle, { ino, offsetBytes }: Pages, options: WriteOptions): boolean {
+    if (options.fromPageCache) return false;
+    const appends = options.appends ?? (file.flags & openAppend) !== 0;
+    if (options.callAppends === undefined) return appends;
+    const isAtEnd = this.#leases.mayChange(ino) && this.#state.peekInode(ino)?.inode?.sizeBytes === offsetBytes;
+    return isAtEnd ? appends : options.callAppends();
+  }
+
   #write(file: FileHandle, request: PageRequest, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     const [{ pages, kind }, space] = [request, newQuestion()];
-    const appends = (options.appends ?? (file.flags & openAppend) !== 0) && !options.fromPageCache;
+    const appends = this.#appends(file, pages, options);
+    const mayContinue = appends && options.mayContinue === true;
     let bytes = data;
     let isStaked = false;
     /** Pages that the write leaves wrong. */
@@ -259,10 +280,13 @@ export class FileContent {
     const step = (): number => {
       this.#locks.refuseIfLost(file);
       this.mapped.mustBeStored(pages);
+      if (mayContinue && this.#leases.isLeaving(file.ino))
+        throw new NotLeased("write", { kind: "inode", ino: file.ino, withInline: false });
       isStaked = !appends && this.#staked.write(file, pages.offsetBytes, bytes, options, space);
       const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
       if (!isStaked) this.#writeAt(file, offsetBytes, bytes, options, space);
       request.hasRun = true;
+      this.#splitAppends.wrote(file.ino, mayContinue);
       if (isStaked || kind !== "write") return bytes.length;
       this.#kernelPages.filled(request);
       if (this.#kernelPages.mayLack(pages)) wrong = pages;
@@ -301,11 +325,13 @@ export class FileContent {
 
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {
     const data = new Uint8Array(borrowed);
+    const { callAppends, ...rest } = options;
+    const pieceOptions = callAppends === undefined ? rest : { ...rest, appends: callAppends() };
     let written = 0;
     while (written < data.length) {
       const piece = data.subarray(written, written + pieceBytesMax);
       try {
-        written += await this.write(file, offsetBytes + written, piece, options);
+        written += await this.write(file, offsetBytes + written, piece, pieceOptions);
       } catch (reason) {
         if (written === 0) throw reason;
         break;

@@ -31,6 +31,7 @@ export interface FileHandle {
   guard?: ChangeGuard;
   /** It has read for a cache. */
   hasCached?: true;
+  hasRead?: true;
   hasWritten?: true;
 }
 

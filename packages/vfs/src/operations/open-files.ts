@@ -34,7 +34,6 @@ import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
 import {
-  canRead,
   canWrite,
   HandleTable,
   openAccessMask,
@@ -140,11 +139,14 @@ export class OpenFiles {
     return [...new Set(files.map(({ ino }) => ino))];
   }
 
-  /** Those of the files that a handle can read, and that none has written. */
+  /** Those of the files that have a reader and no writer. An unused handle for both is neither. */
   onlyRead(inos: readonly InodeNumber[]): readonly InodeNumber[] {
     if (inos.length === 0) return inos;
-    const handles = Map.groupBy(this.files.all(), ({ ino }) => ino);
-    return inos.filter((ino) => handles.get(ino)?.some(canRead) === true && !handles.get(ino)?.some(({ hasWritten }) => hasWritten));
+    const byInode = Map.groupBy(this.files.all(), ({ ino }) => ino);
+    return inos.filter((ino) => {
+      const handles = byInode.get(ino) ?? [];
+      return handles.some((file) => !canWrite(file) || file.hasRead) && !handles.some((file) => file.hasWritten);
+    });
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {

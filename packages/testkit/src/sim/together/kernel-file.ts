@@ -46,7 +46,9 @@ export class KernelFile {
     const pages: Buffer[] = [];
     await this.#caches.locked([inode], async () => {
       for (let page = first; page * pageBytes < endBytes(); page++) {
-        if (!inode.pages.has(page)) await this.#fill(page, Math.ceil(Math.min(wantedBytes, inode.sizeBytes) / pageBytes));
+        const end = Math.ceil(Math.min(wantedBytes, inode.sizeBytes) / pageBytes);
+        // After a failed read-ahead the kernel asks for the one page.
+        if (!inode.pages.has(page)) await this.#fill(page, end).catch(() => this.#fill(page, page + 1));
         pages.push(inode.pages.get(page) as Buffer);
       }
     });

@@ -1,0 +1,227 @@
+"""pages.py CASE HERE THERE ROUNDS: the page cache and the size in the kernel never show wrong bytes. HERE and THERE are one new directory in two mounts."""
+import ctypes
+import errno
+import fcntl
+import mmap
+import multiprocessing
+import multiprocessing.connection
+import os
+import platform
+import random
+import re
+import struct
+import sys
+import time
+
+case, here, there, rounds = *sys.argv[1:4], int(sys.argv[4])
+os.makedirs(here, exist_ok=True)
+page = mmap.PAGESIZE
+forks = multiprocessing.get_context("fork")
+
+
+def expect(what, found, wanted):
+    if found != wanted:
+        sys.exit(f"{what}: {str(found)[:80]}, not {str(wanted)[:80]}")
+
+
+def content(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def put(path, data):
+    with open(path, "wb") as file:
+        file.write(data)
+
+
+def run_all(*jobs):
+    """Each job is a function and its arguments. The first failure ends the others."""
+    running = {}
+    for work, *arguments in jobs:
+        process = forks.Process(target=work, args=arguments, daemon=True)
+        process.start()
+        running[process.sentinel] = process
+    while running:
+        for sentinel in multiprocessing.connection.wait(list(running)):
+            process = running.pop(sentinel)
+            process.join()
+            expect("the exit code of a job", process.exitcode, 0)
+
+
+def locked():
+    """Two mounts count under a lock at the end of a file, while each writes parts of earlier pages."""
+    at = 2000 * page
+    put(f"{here}/table", bytes(at + page))
+    files = [os.open(f"{mount}/table", os.O_RDWR) for mount in [here, there]]
+    count, ended = forks.RawValue("q", 0), forks.RawArray("b", 2)
+
+    def add(rank):
+        for _ in range(rounds):
+            fcntl.lockf(files[rank], fcntl.LOCK_EX, 8, at)
+            expect("the counter", os.pread(files[rank], 8, at), struct.pack("q", count.value))
+            if random.random() < 0.5:
+                count.value += 1
+                os.pwrite(files[rank], struct.pack("q", count.value), at)
+            fcntl.lockf(files[rank], fcntl.LOCK_UN, 8, at)
+        ended[rank] = 1
+
+    def disturb(rank):
+        while not all(ended):
+            os.pread(files[rank], 8, at + 100)
+            os.pwrite(files[rank], b"x" * 9, random.randrange(at - 9))
+
+    run_all(*[(work, rank) for work in [add, disturb] for rank in range(2)])
+
+
+def together():
+    """Programs open a file at the same moment, after another mount has rewritten it."""
+    size, barrier = 2 << 20, forks.Barrier(4)
+    for name in range(rounds):
+        put(f"{there}/{name}", b"o" * size)
+        content(f"{here}/{name}")
+    for name in range(rounds):
+        put(f"{there}/{name}", b"n" * size)
+    # A mount that has just lost a lease opens the file for direct access.
+    while is_direct(f"{here}/probe", f"{there}/probe"):
+        time.sleep(0.1)
+
+    def read():
+        for name in range(rounds):
+            barrier.wait()
+            file = os.open(f"{here}/{name}", os.O_RDONLY)
+            expect(f"the end of file {name}", os.pread(file, 4, size - 4), b"nnnn")
+
+    run_all(*[(read,)] * 4)
+
+
+def is_direct(path, other):
+    if not os.path.exists(path):
+        put(path, b"a")
+        put(other, b"b")
+    file = os.open(path, os.O_RDONLY)
+    try:
+        os.pread(file, 1, 0)
+        with mmap.mmap(file, 1, access=mmap.ACCESS_COPY) as mapped:
+            resident = ctypes.c_ubyte()
+            start = ctypes.c_char.from_buffer(mapped)
+            ctypes.CDLL(None).mincore(ctypes.byref(start), 1, ctypes.byref(resident))
+            del start
+        return resident.value & 1 == 0
+    finally:
+        os.close(file)
+
+
+def failed():
+    """The directory has a quota of 8 MiB. After a failed direct write the kernel sends a truncate to the size that it knows."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    for name in ["quota", "address"]:
+        file = os.open(f"{here}/{name}", os.O_CREAT | os.O_WRONLY | os.O_DIRECT)
+        os.pwrite(file, mmap.mmap(-1, page), 0)
+        part = os.urandom(7680 << 10 if name == "quota" else page)
+        with open(f"{there}/{name}", "r+b", 0) as other:
+            other.write(part + b"end")
+            os.fsync(other.fileno())
+        memory = mmap.mmap(-1, 1 << 20)
+        address = ctypes.addressof(ctypes.c_char.from_buffer(memory)) if name == "quota" else page
+        result = libc.pwrite(file, ctypes.c_void_p(address), ctypes.c_size_t(1 << 20), ctypes.c_long(8 << 20))
+        expect("the write", (result, ctypes.get_errno()), (-1, errno.EDQUOT if name == "quota" else errno.EFAULT))
+        expect(f"the size after a bad {name}", len(content(f"{there}/{name}")), len(part) + 3)
+        os.ftruncate(file, page)
+        expect("the size after the program's own truncate", os.stat(f"{there}/{name}").st_size, page)
+
+
+def follow(mounts, flags):
+    """Readers follow a log as tail does. No line has a zero, and a line keeps its place."""
+    put(f"{here}/log", b"")
+    readers = [os.open(f"{here}/log", os.O_RDONLY) for _ in range(2)]
+    writers = [os.open(f"{mount}/log", flags) for mount in mounts]
+    ended = forks.RawArray("b", 2)
+
+    def write(rank):
+        fcntl.fcntl(writers[rank], fcntl.F_SETFL, os.O_APPEND)
+        for number in range(rounds):
+            os.write(writers[rank], b"%d %d %s\n" % (rank, number, b"x" * random.randrange(300)))
+            if number % 4 == 0:
+                os.fsync(writers[rank])
+        ended[rank] = 1
+
+    def read(file):
+        seen, was_last = b"", False
+        while not was_last:
+            was_last = all(ended)
+            os.fstat(file)
+            while part := os.read(file, 8192):
+                seen += part
+        right = content(f"{there}/log")
+        expect("the torn lines", [line for line in right.splitlines() if not re.fullmatch(rb"[01] \d+ x*", line)], [])
+        expect("the zeros", seen.count(0), 0)
+        expect("whether the reader has seen the log", seen == right, True)
+
+    run_all(*[(write, rank) for rank in range(2)], *[(read, file) for file in readers])
+
+
+def read_async(file, length, offset):
+    """One read by Linux AIO."""
+    setup, destroy, submit, get = {"x86_64": (206, 207, 209, 208), "aarch64": (0, 1, 2, 4)}[platform.machine()]
+    call, memory, context = ctypes.CDLL(None).syscall, mmap.mmap(-1, length), ctypes.c_ulong()
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
+    control = ctypes.create_string_buffer(struct.pack("QIIHhIQQqQII", 0, 0, 0, 0, 0, file, address, length, offset, 0, 0, 0))
+    event = (ctypes.c_long * 4)()
+    call(setup, 1, ctypes.byref(context))
+    call(submit, context, ctypes.c_long(1), ctypes.byref(ctypes.c_void_p(ctypes.addressof(control))))
+    call(get, context, ctypes.c_long(1), ctypes.c_long(1), event, None)
+    call(destroy, context)
+    return memory[: max(0, event[2])]
+
+
+def ends():
+    """These calls end at the size in the kernel, and do not ask. A mount that writes too learns it at a stat or a lock."""
+    copy = os.memfd_create("copy")
+    ways = {
+        "sendfile": lambda file, at: os.pread(copy, os.sendfile(copy, file, at, page), os.lseek(copy, 0, os.SEEK_SET)),
+        "AIO": lambda file, at: read_async(file, page, at),
+    }
+    for way, read in ways.items():
+        for ask in [None, os.fstat, lambda file: fcntl.flock(file, fcntl.LOCK_SH)]:
+            name = f"{way}-{ask and ask.__name__}"
+            writer = os.open(f"{there}/{name}", os.O_CREAT | os.O_WRONLY)
+            file = os.open(f"{here}/{name}", (os.O_RDONLY if ask is None else os.O_RDWR) | (os.O_DIRECT if way == "AIO" else 0))
+            if ask is not None:
+                os.pwrite(file, mmap.mmap(-1, page), 0)
+            for number in range(1, rounds + 1):
+                os.pwrite(writer, bytes([number]) * page, number * page)
+                os.fsync(writer)
+                if ask is not None:
+                    ask(file)
+                expect(f"record {number} of {name}", read(file, number * page), bytes([number]) * page)
+
+
+def flagged():
+    """Only the flags of the call say that it appends. The kernel does not pass them on."""
+    files, wanted = [os.open(f"{mount}/log", os.O_CREAT | os.O_RDWR) for mount in [here, there]], b""
+    for number in range(rounds):
+        line = b"%d\n" % number * 300
+        os.pwritev(files[number % 2], [line], 0, os.RWF_APPEND)
+        wanted += line
+    for file in files:
+        expect("the log", os.pread(file, len(wanted) + 1, 0), wanted)
+
+
+def rows():
+    """Two mounts store every other byte of the same pages through maps."""
+    size = 5 * page + 100
+    for turn in range(rounds):
+        put(f"{here}/{turn}", bytes(size))
+        maps = [mmap.mmap(os.open(f"{mount}/{turn}", os.O_RDWR), size) for mount in [here, there]]
+        for mapped in maps:
+            expect("the new map", mapped[:], bytes(size))
+        for rank, mapped in enumerate(maps):
+            mapped[rank::2] = bytes([rank + 1]) * (size // 2)
+        run_all(*[(mapped.flush,) for mapped in maps])
+        for found in [content(f"{here}/{turn}"), content(f"{there}/{turn}"), maps[0][:], maps[1][:]]:
+            expect(f"file {turn}", found, b"\1\2" * (size // 2))
+
+
+cases = {"locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
+{**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
+print("right")
