@@ -175,7 +175,7 @@ const napsMax = 200;
 
 /** What the flags of the thread's call say about its WRITE. The request has only those of the file. */
 export function appendsByCall(threadId: number): boolean | null {
-  let call = callOf(threadId, 4);
+  let call = callOf(threadId, 2);
   // A thread that waits for a core shows its stack, and its arguments only when it sleeps.
   if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId))
     for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {

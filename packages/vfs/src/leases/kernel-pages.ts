@@ -42,6 +42,8 @@ interface FilePages {
   readonly requests: Map<PageRequest, Promise<void>>;
   /** Each hears of the requests that begin to wait. */
   readonly drops: Set<(request: PageRequest) => void>;
+  /** Invalidations that have not ended. One that hangs can outlast its drop. */
+  toldCount: number;
   fillCount: number;
   /** `fillCount` at the begin of the last drop of all pages that has ended. */
   droppedCount: number;
@@ -75,7 +77,7 @@ export class KernelPages {
   #fileOf(ino: InodeNumber): FilePages {
     let file = this.#files.get(ino);
     if (file === undefined)
-      this.#files.set(ino, (file = { requests: new Map(), drops: new Set(), fillCount: 0, droppedCount: 0, refilled: null }));
+      this.#files.set(ino, (file = { requests: new Map(), drops: new Set(), toldCount: 0, fillCount: 0, droppedCount: 0, refilled: null }));
     return file;
   }
 
@@ -112,7 +114,7 @@ export class KernelPages {
     const file = this.#files.get(written.ino);
     const refilled = file?.refilled ?? null;
     if (file === undefined || refilled === null) return false;
-    if (file.drops.size === 0) file.refilled = null;
+    if (file.drops.size === 0 && file.toldCount === 0) file.refilled = null;
     return refilled.beginBytes < endOf(written) && written.offsetBytes < refilled.endBytes;
   }
 
@@ -163,7 +165,7 @@ export class KernelPages {
   abandon(ino: InodeNumber): Promise<unknown> {
     const file = this.#fileOf(ino);
     file.droppedCount = file.fillCount;
-    const last = file.requests.size > 0 && this.#tell({ kind: "inode", ino });
+    const last = file.requests.size > 0 && this.#tell(file, { kind: "inode", ino });
     return Promise.all([last, this.#drop(file, allPagesOf(ino), true)]);
   }
 
@@ -173,7 +175,16 @@ export class KernelPages {
     const isInTheWay = ({ kind, hasRun, pages: held }: PageRequest): boolean =>
       (kind === "write" || (kind === "read" && (passesReads || !hasRun))) && overlap(this.#whole(held), pages);
     const dropped = Promise.withResolvers<void>();
-    const goAround = (): void => void this.#goAround(file, pages, isInTheWay).then(dropped.resolve, dropped.resolve);
+    let isDue = false;
+    // Once for all requests that come together.
+    const goAround = (): void => {
+      if (isDue) return;
+      isDue = true;
+      queueMicrotask(() => {
+        isDue = false;
+        this.#goAround(file, pages, isInTheWay).then(dropped.resolve, dropped.reject);
+      });
+    };
     // The attempts before may hang at the pages of this request. The first one that ends counts.
     const onRequest = (request: PageRequest): void => (isInTheWay(request) ? goAround() : request.hurry?.());
     file.drops.add(onRequest);
@@ -182,7 +193,7 @@ export class KernelPages {
       request.hurry?.();
     }
     if ([...file.requests.keys()].some(isInTheWay)) goAround();
-    else this.#parts.invalidate(isAll ? { kind: "inode", ino: pages.ino } : pages, dropped.resolve);
+    else this.#tell(file, isAll ? { kind: "inode", ino: pages.ino } : pages).then(dropped.resolve, dropped.reject);
     await dropped.promise;
     file.drops.delete(onRequest);
     if (isAll) file.droppedCount = Math.max(file.droppedCount, fillCount);
@@ -192,7 +203,7 @@ export class KernelPages {
   async #goAround(file: FilePages, pages: Pages, isInTheWay: (request: PageRequest) => boolean): Promise<void> {
     for (;;) {
       const parts = this.#partsAround(this.#whole(pages), [...file.requests.keys()].filter(isInTheWay));
-      await Promise.all(parts.map((part) => this.#tell(part)));
+      await Promise.all(parts.map((part) => this.#tell(file, part)));
       // A dirty page is locked too while it is written back, and it is valid.
       const writeBacks = [...file.requests].filter(([{ kind }]) => kind === "writeBack");
       if (writeBacks.length === 0) return;
@@ -224,7 +235,9 @@ export class KernelPages {
     return { ...pages, offsetBytes, lengthBytes: pages.lengthBytes === 0 ? 0 : endBytes - offsetBytes };
   }
 
-  #tell(what: Invalidation): Promise<void> {
-    return new Promise((resolve) => this.#parts.invalidate(what, resolve));
+  async #tell(file: FilePages, what: Invalidation): Promise<void> {
+    file.toldCount++;
+    await new Promise<void>((resolve) => this.#parts.invalidate(what, resolve));
+    file.toldCount--;
   }
 }

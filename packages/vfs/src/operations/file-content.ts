@@ -265,8 +265,8 @@ export class FileContent {
     if (options.fromPageCache) return false;
     const appends = options.appends ?? (file.flags & openAppend) !== 0;
     if (options.callAppends === undefined) return appends;
-    const isAtEnd = this.#leases.mayChange(ino) && this.#state.peekInode(ino)?.inode?.sizeBytes === offsetBytes;
-    return isAtEnd ? appends : options.callAppends();
+    const mayBeOld = this.#leases.wasContestedWithin(ino, Infinity) && this.#state.peekInode(ino)?.inode?.sizeBytes !== offsetBytes;
+    return mayBeOld || !this.#leases.mayChange(ino) ? options.callAppends() : appends;
   }
 
   #write(file: FileHandle, request: PageRequest, data: Uint8Array, options: WriteOptions): Awaitable<number> {

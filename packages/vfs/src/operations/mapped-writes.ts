@@ -106,9 +106,13 @@ export class MappedWrites {
 
   /** `data` is borrowed. */
   write(file: FileHandle, pages: Pages, data: Uint8Array): Promise<number> {
-    if (this.#waitingBytes > waitingBytesMax) throw new CfsError("IO", `more than ${waitingBytesMax} bytes of maps wait for their leases`);
+    const isRecalled = (): boolean => this.#parts.leases.isRecalled(file.ino);
+    const isFull = this.#waitingBytes > waitingBytesMax;
+    if (isFull && isRecalled()) throw new CfsError("IO", `more than ${waitingBytesMax} bytes of maps wait for their leases`);
     const hurried = Promise.withResolvers<void>();
-    const request: PageRequest = { pages, kind: "writeBack", hasRun: false, hurry: hurried.resolve };
+    // Without a recall, the request can wait in the kernel, where it outlives this process.
+    const hurry = (): void => (isRecalled() || !(isFull || this.#isAlone) ? hurried.resolve() : undefined);
+    const request: PageRequest = { pages, kind: "writeBack", hasRun: false, hurry };
     const answer = this.#write(file, pages, new Uint8Array(data), hurried.promise);
     this.#parts.kernelPages.hold(request, answer);
     return answer;

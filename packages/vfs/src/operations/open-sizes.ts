@@ -60,6 +60,7 @@ export class OpenSizes {
   show(ino: InodeNumber): Awaitable<void> {
     const { attempts, leases } = this.#parts;
     if (!this.#grown.delete(ino) || !leases.admitReaders(ino)) return undefined;
-    return attempts.run(() => leases.mustAllowChange(ino));
+    // The writer has lost nothing if this fails, and its close must go on.
+    return Promise.allSettled([attempts.run(() => leases.mustAllowChange(ino))]).then(() => undefined);
   }
 }
