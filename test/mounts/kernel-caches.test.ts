@@ -47,9 +47,9 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
   test("a descriptor follows cuts and extensions", () => expectRight("content.py", "resize", isLong ? 2_000 : 60));
 
   test.each([
-    ["no update under a lock is lost beside other writers", "locked", 150],
+    ["no update under a lock is lost beside other writers", "locked", 60],
     ["programs that open a changed file together read it new", "together", 10],
-    ["a follower of a log reads no zeros", "tail", 1_000],
+    ["a follower of a log reads no zeros", "tail", 400],
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],

@@ -145,9 +145,9 @@ export function rightsInStack(stack: string): boolean | null {
 /** Numbers of system calls, where they are known. 32-bit programs have others. */
 const calls = (
   {
-    x64: { truncates: [77], writes: [1, 18, 20, 40, 209, 275, 296, 328], pwritev2: 328 },
-    arm64: { truncates: [46], writes: [2, 64, 66, 68, 70, 71, 76, 287], pwritev2: 287 },
-  } as Record<string, { truncates: number[]; writes: number[]; pwritev2: number }>
+    x64: { lseek: 8, truncates: [77], writes: [1, 18, 20, 40, 209, 275, 296, 328], pwritev2: 328 },
+    arm64: { lseek: 62, truncates: [46], writes: [2, 64, 66, 68, 70, 71, 76, 287], pwritev2: 287 },
+  } as Record<string, { lseek: number; truncates: number[]; writes: number[]; pwritev2: number }>
 )[process.arch];
 
 /** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
@@ -166,6 +166,11 @@ export function isInWrite(threadId: number): boolean | null {
   if (/ fuse_(direct_IO|do_truncate)\b/.test(stack)) return true;
   if (/ (fuse_setattr|notify_change)\b/.test(stack) || calls?.truncates.includes(number) === true) return false;
   return calls?.writes.includes(number) === true ? true : null;
+}
+
+/** Whether the thread is inside lseek(2), and so holds the lock of its file. False if unknown. */
+export function isSeeking(threadId: number): boolean {
+  return calls !== undefined && Number(callOf(threadId, stackReadsMax)?.[0]) === calls.lseek;
 }
 
 /** RWF_APPEND and RWF_NOAPPEND of pwritev2(2). */

@@ -24,7 +24,7 @@ export interface DeviceHandlers {
   onEnd(errno: number): void;
 }
 
-/** A thread for one message. "unlessLocked" also ends when it sleeps on the lock of a page. */
+/** A thread for these messages alone. "unlessLocked" also ends when it sleeps on the lock of a page. */
 export type NotifyLane = "apart" | "unlessLocked";
 
 export interface Device {

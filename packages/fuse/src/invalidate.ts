@@ -143,6 +143,15 @@ export class Invalidator {
     return queue.add(what);
   }
 
+  /**
+   * Raises the size when no write of the file is under way. To expire a name, the kernel takes the
+   * lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does not.
+   */
+  async raiseBetweenWrites(ino: InodeNumber, sizeBytes: number): Promise<void> {
+    const barrier = encodeNotice({ kind: "entry", parent: ino, name: "-" as Name }, this.canExpireNames);
+    if (!this.#isClosed) await this.#device.notify(Buffer.concat([barrier, encodeSize(ino, sizeBytes)]), "apart");
+  }
+
   /** In turns, because there may be millions. */
   async invalidateInodes(inodes: readonly InodeNumber[], kind: "inode" | "attributes" = "inode"): Promise<void> {
     for (let at = 0; at < inodes.length; at += batchMax) {

@@ -1,10 +1,12 @@
 /** When the size in the kernel is raised before a reply. */
 import { inodeNumber } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import type { Attributes, Entry } from "@cfs/vfs";
 import { expect, test } from "vitest";
 import { KernelSizes } from "./kernel-sizes.ts";
 
 const ino = inodeNumber(2, 1);
+const idle = { clock: new ManualClock(), isSeeking: () => false };
 const entryOf = (sizeBytes: number): Entry => ({
   attributes: { ino, sizeBytes, kind: "file" } as Attributes,
   validity: { attributesMs: 0, entryMs: 0 },
@@ -16,9 +18,11 @@ test.each([
 ])("only a size that the kernel may lack is sent, and before the reply (shared: %s)", async (isShared, wanted) => {
   const raised: number[] = [];
   const sizes = new KernelSizes({
-    vfs: { isShared: () => isShared, isOpen: () => true },
+    vfs: { isShared: () => isShared, isOpen: () => true, isOpenForWriting: () => true },
+    ...idle,
     directWrites: { mayLeavePages: () => false },
     invalidator: {
+      raiseBetweenWrites: () => Promise.resolve(),
       invalidate: (what) =>
         new Promise((resolve) => setImmediate(() => resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)))),
     },
@@ -32,9 +36,10 @@ test.each([
 test("no size is shown or raised while a write may have left wrong pages", async () => {
   const [events, answer] = [[] as string[], Promise.withResolvers<number>()];
   const sizes = new KernelSizes({
-    vfs: { isShared: () => true, isOpen: () => true },
+    vfs: { isShared: () => true, isOpen: () => true, isOpenForWriting: () => true },
+    ...idle,
     directWrites: { mayLeavePages: () => true },
-    invalidator: { invalidate: () => Promise.resolve(void events.push("raised")) },
+    invalidator: { raiseBetweenWrites: () => Promise.resolve(), invalidate: () => Promise.resolve(void events.push("raised")) },
   });
   const written = sizes.writing(ino, true, answer.promise);
   const shown = [sizes.whenKnown(entryOf(9)), sizes.whenSafe(entryOf(9))].map(async (entry) => events.push((await entry).attributes.kind));

@@ -12,15 +12,20 @@
  *
  * A write can leave wrong pages until it is answered: the zeros behind the old end, or an append
  * at the wrong place. The new size would let programs read them. So it waits for such writes.
+ * An append through the page cache is in its page long before its request comes. So the size of a
+ * file with such appends rises only between two writes.
  */
-import type { InodeNumber } from "@cfs/core";
+import { waitAtMost } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
 import type { Invalidator } from "./invalidate.ts";
 
 export interface KernelSizesParts {
-  readonly vfs: Pick<Vfs, "isShared" | "isOpen">;
-  readonly invalidator: Pick<Invalidator, "invalidate">;
+  readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting">;
+  readonly invalidator: Pick<Invalidator, "invalidate" | "raiseBetweenWrites">;
+  readonly clock: Clock;
+  readonly isSeeking: (threadId: number) => boolean;
   readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
 
@@ -30,6 +35,8 @@ interface Known {
   raising: Promise<void> | null;
 }
 
+/** The caller that waits for the size may itself hold the lock that writes take. */
+const lockMsMax = 250;
 const none: Promise<unknown>[] = [];
 
 export class KernelSizes {
@@ -38,9 +45,19 @@ export class KernelSizes {
   readonly #known: Map<InodeNumber, Known> = new Map();
   /** Writes without an answer, and whether each has bypassed the page cache. */
   readonly #writes: Map<InodeNumber, Map<Promise<unknown>, boolean>> = new Map();
+  /** Open files to which a program has appended through the page cache. */
+  readonly #appended: Set<InodeNumber> = new Set();
 
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
+  }
+
+  appendsThroughCache(ino: InodeNumber): void {
+    this.#appended.add(ino);
+  }
+
+  #mayBeMisplaced(ino: InodeNumber): boolean {
+    return this.#appended.size > 0 && this.#appended.has(ino) && this.#parts.vfs.isShared(ino);
   }
 
   /** Notes a direct write, or an append through the page cache. Returns `answer`. */
@@ -62,39 +79,50 @@ export class KernelSizes {
 
   /** Whether a reply may show the size now. */
   isSafe(ino: InodeNumber): boolean {
-    return this.#inTheWay(ino).length === 0;
+    return this.#inTheWay(ino).length === 0 && !this.#mayBeMisplaced(ino);
   }
 
   /** The entry, when a reply may show its size. Its lease may have ended during a wait. */
   whenSafe(result: Awaitable<Entry>): Awaitable<Entry> {
     if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry));
-    const writes = this.#inTheWay(result.attributes.ino);
+    const { ino, sizeBytes } = result.attributes;
+    const raising = this.#mayBeMisplaced(ino) ? this.raise(ino, sizeBytes) : null;
+    const writes = raising === null ? this.#inTheWay(ino) : [raising, ...this.#inTheWay(ino)];
     return writes.length === 0 ? result : Promise.all(writes).then(() => ({ ...result, validity: { attributesMs: 0, entryMs: 0 } }));
   }
 
   /** The same, when the kernel also has at least this size if the file is open. */
-  whenKnown(result: Awaitable<Entry>): Awaitable<Entry> {
-    if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry));
+  whenKnown(result: Awaitable<Entry>, threadId = 0): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry, threadId));
     const { vfs } = this.#parts;
     const { ino, kind, sizeBytes } = result.attributes;
-    const raising = kind === "file" && vfs.isOpen?.(ino) === true && vfs.isShared(ino) ? this.raise(ino, sizeBytes) : null;
+    const raising = kind === "file" && vfs.isOpen?.(ino) === true && vfs.isShared(ino) ? this.raise(ino, sizeBytes, threadId) : null;
     const safe = this.whenSafe(result);
     return raising === null ? safe : raising.then(() => safe);
   }
 
   /** Null if the kernel has at least this size already. */
-  raise(ino: InodeNumber, sizeBytes: number): Promise<void> | null {
+  raise(ino: InodeNumber, sizeBytes: number, threadId = 0): Promise<void> | null {
     const last = this.#known.get(ino);
     if (sizeBytes === 0 || (last !== undefined && last.sizeBytesMin >= sizeBytes)) return last?.raising ?? null;
     const known: Known = { sizeBytesMin: sizeBytes, raising: null };
-    // A file may have been cut during the wait.
-    const send = (): Awaitable<void> =>
-      known.sizeBytesMin === 0 ? undefined : this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes: known.sizeBytesMin });
-    known.raising = Promise.all(this.#inTheWay(ino))
-      .then(send)
-      .then(() => void (known.raising = null));
+    known.raising = this.#send(ino, known, threadId).then(() => void (known.raising = null));
     if (this.#parts.vfs.isOpen?.(ino) === true) this.#known.set(ino, known);
     return known.raising;
+  }
+
+  /** It reads the size after each wait, because the file may have been cut meanwhile. */
+  async #send(ino: InodeNumber, known: Known, threadId: number): Promise<void> {
+    const { clock, invalidator, isSeeking } = this.#parts;
+    await Promise.all(this.#inTheWay(ino));
+    if (known.sizeBytesMin > 0 && this.#mayBeMisplaced(ino) && !isSeeking(threadId)) {
+      let isRaised = false;
+      const raised = invalidator.raiseBetweenWrites(ino, known.sizeBytesMin).then(() => (isRaised = true));
+      await waitAtMost(clock, lockMsMax, raised);
+      if (isRaised) return;
+      await Promise.all(this.#inTheWay(ino));
+    }
+    if (known.sizeBytesMin > 0) await invalidator.invalidate({ kind: "size", ino, sizeBytes: known.sizeBytesMin });
   }
 
   /** The kernel may take this size from a reply. */
@@ -106,5 +134,6 @@ export class KernelSizes {
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
     this.#known.delete(ino);
+    if (this.#appended.size > 0 && !this.#parts.vfs.isOpenForWriting(ino)) this.#appended.delete(ino);
   }
 }

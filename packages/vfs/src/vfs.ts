@@ -180,8 +180,8 @@ export type Invalidation =
       /** It waits for no other invalidation. "unlessLocked" also ends at a page that is locked. */
       readonly lane?: "apart" | "unlessLocked";
     }
-  /** That the file is shorter than this. */
-  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number }
+  /** That the file is shorter than this. `isOfAppend`: an append waits for it, and has no wrong page left. */
+  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number; readonly isOfAppend?: true }
   | { readonly kind: "entry"; readonly parent: InodeNumber; readonly name: Name }
   /** The names that lead to the inode, and the missing names in it. No other name has changed. */
   | { readonly kind: "namesOf"; readonly ino: InodeNumber }

@@ -141,21 +141,22 @@ def follow(mounts, flags):
         fcntl.fcntl(writers[rank], fcntl.F_SETFL, os.O_APPEND)
         for number in range(rounds):
             os.write(writers[rank], b"%d %d %s\n" % (rank, number, b"x" * random.randrange(300)))
-            if number % 4 == 0:
-                os.fsync(writers[rank])
+            time.sleep(random.random() * 0.01)
         ended[rank] = 1
 
     def read(file):
         seen, was_last = b"", False
         while not was_last:
             was_last = all(ended)
+            time.sleep(0.001)
             os.fstat(file)
             while part := os.read(file, 8192):
                 seen += part
         right = content(f"{there}/log")
         expect("the torn lines", [line for line in right.splitlines() if not re.fullmatch(rb"[01] \d+ x*", line)], [])
         expect("the zeros", seen.count(0), 0)
-        expect("whether the reader has seen the log", seen == right, True)
+        same = len(os.path.commonprefix([seen, right]))
+        expect(f"the log from byte {same} on", seen[same:], right[same:])
 
     run_all(*[(write, rank) for rank in range(2)], *[(read, file) for file in readers])
 

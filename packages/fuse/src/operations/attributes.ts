@@ -14,8 +14,8 @@ const replyAttributes: ReplyWith<Entry> = (replies, low, upper, entry) => replie
 const replyBytes: ReplyWith<Uint8Array> = (replies, low, upper, bytes) => replies.bytes(low, upper, bytes);
 
 /** With a writeback cache the kernel owns the size. */
-function withSize(context: Context, found: Awaitable<Entry>): Awaitable<Entry> {
-  return context.hasWritebackCache ? found : context.sizes.whenKnown(found);
+function withSize(context: Context, found: Awaitable<Entry>, threadId: number): Awaitable<Entry> {
+  return context.hasWritebackCache ? found : context.sizes.whenKnown(found, threadId);
 }
 
 /** fuse_getattr_in: | flags 4 | padding 4 | handle 8 |. */
@@ -23,7 +23,7 @@ function getAttributes(context: Context, request: Request): void {
   const { ino, pid } = request;
   const needsSize = request.bodyBytes >= 4 && (request.u32(0) & getattrHandle) !== 0 && !context.hasWritebackCache;
   const found = context.vfs.getAttributes(ino, true, needsSize ? undefined : () => context.isCheckingRights(pid));
-  const known = withSize(context, found);
+  const known = withSize(context, found, pid);
   const result = needsSize ? known : context.names.gated(ino, pid, known);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
 }
@@ -32,7 +32,7 @@ function statx(context: Context, request: Request): void {
   const reply: ReplyWith<Entry> = (replies, low, upper, entry) => {
     encodeStatx(replies.words, replies.open(low, upper, statxOutBytes), entry, context.presented);
   };
-  const found = withSize(context, context.vfs.getAttributes(request.ino));
+  const found = withSize(context, context.vfs.getAttributes(request.ino), request.pid);
   context.answerAs(request, found, (entry) => context.names.attributes(entry), reply, undoNothing);
 }
 

@@ -158,6 +158,7 @@ function write(context: Context, request: Request): void {
   }
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
+  if (options.fillsPages === true && (request.u32(32) & openFlag.append) !== 0) context.sizes.appendsThroughCache(ino);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
   if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);

@@ -153,9 +153,14 @@ export class KernelPages {
     return this.#drop(file, pages, false);
   }
 
-  /** The same for the pages of a write that has run and is not answered yet. No other one waits. */
-  dropWritten(pages: Pages): Promise<void> {
-    return this.#drop(this.#fileOf(pages.ino), pages, false);
+  /**
+   * The same for the pages of a write that has run and is not answered yet. After an append, the
+   * kernel gets the true end, so that it puts the next one there.
+   */
+  async dropWritten(pages: Pages, sizeBytes: number | null): Promise<void> {
+    const file = this.#fileOf(pages.ino);
+    await this.#drop(file, pages, false);
+    if (sizeBytes !== null) await this.#tell(file, { kind: "size", ino: pages.ino, sizeBytes, isOfAppend: true });
   }
 
   /**

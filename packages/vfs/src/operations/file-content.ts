@@ -277,6 +277,7 @@ export class FileContent {
     let isStaked = false;
     /** Pages that the write leaves wrong. */
     let wrong: Pages | null = null;
+    let trueEndBytes: number | null = null;
     const step = (): number => {
       this.#locks.refuseIfLost(file);
       this.mapped.mustBeStored(pages);
@@ -290,8 +291,10 @@ export class FileContent {
       if (isStaked || kind !== "write") return bytes.length;
       this.#kernelPages.filled(request);
       if (this.#kernelPages.mayLack(pages)) wrong = pages;
+      if (offsetBytes === pages.offsetBytes) return bytes.length;
       // The kernel has put the bytes where it thought that the file ends.
-      if (offsetBytes !== pages.offsetBytes) wrong = { ...pages, offsetBytes: Math.min(offsetBytes, pages.offsetBytes), lengthBytes: 0 };
+      wrong = { ...pages, offsetBytes: Math.min(offsetBytes, pages.offsetBytes), lengthBytes: 0 };
+      trueEndBytes = offsetBytes + bytes.length;
       return bytes.length;
     };
     const changed = this.#commands.change(() => this.#leases.runForPages(file.ino, kind === "writeBack", step));
@@ -304,7 +307,7 @@ export class FileContent {
     if (changed instanceof Promise) request.withdraw = () => this.#commands.withdraw(changed);
     if (kind === "write") {
       const dropped = (count: number): Awaitable<number> =>
-        wrong === null ? count : this.#kernelPages.dropWritten(wrong).then(() => count);
+        wrong === null ? count : this.#kernelPages.dropWritten(wrong, trueEndBytes).then(() => count);
       written = Promise.resolve(written).then(dropped);
       if (copy !== null) written = written.finally(() => copy.release());
     }
