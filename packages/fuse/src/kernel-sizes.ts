@@ -96,7 +96,8 @@ export class KernelSizes {
     if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry, threadId));
     const { vfs } = this.#parts;
     const { ino, kind, sizeBytes } = result.attributes;
-    const raising = kind === "file" && vfs.isOpen?.(ino) === true && vfs.isShared(ino) ? this.raise(ino, sizeBytes, threadId) : null;
+    const raising =
+      kind === "file" && vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino) ? this.raise(ino, sizeBytes, threadId) : null;
     const safe = this.whenSafe(result);
     return raising === null ? safe : raising.then(() => safe);
   }

@@ -125,7 +125,14 @@ export class PoolVfs extends TreeCalls implements Vfs {
     const atBytes = options.appends === true ? item.inode.sizeBytes : offsetBytes;
     this.#seals.judgeWrite(item.inode, file, atBytes, length, options.fromPageCache);
     this.#touch(item, options.killSetId ? (options.caller ?? file.caller) : null);
-    const written = this.pool.files.write(item, options.appends === true ? "end" : offsetBytes, data);
+    let written: Awaitable<unknown> = this.pool.files.write(item, options.appends === true ? "end" : offsetBytes, data);
+    // The kernel has put the bytes where it thought that the file ends.
+    if (options.fillsPages === true && atBytes !== offsetBytes) {
+      const wrong = { kind: "pages", ino: file.node, offsetBytes, lengthBytes: 0, lane: "unlessLocked" } as const;
+      written = Promise.resolve(written).then(
+        () => new Promise<void>((done) => (this.onInvalidate ? this.onInvalidate(wrong, done) : done())),
+      );
+    }
     // An alias caches pages of its own. No reply may wait for an invalidation.
     if (file.node !== nodeOf(item))
       return Promise.resolve(written).then(() => {
@@ -230,6 +237,10 @@ export class PoolVfs extends TreeCalls implements Vfs {
 
   isOpenForWriting(ino: InodeNumber): boolean {
     return this.#writers.has(this.tree.find(ino));
+  }
+
+  isOpen(ino: InodeNumber): boolean {
+    return [...this.#files.all()].some(({ node }) => node === ino);
   }
 
   /** With an alias, the kernel may know an old size. */
