@@ -130,7 +130,7 @@ export class PoolVfs extends TreeCalls implements Vfs {
     if (options.fillsPages === true && atBytes !== offsetBytes) {
       const wrong = { kind: "pages", ino: file.node, offsetBytes, lengthBytes: 0, lane: "unlessLocked" } as const;
       written = Promise.resolve(written).then(
-        () => new Promise<void>((done) => (this.onInvalidate ? this.onInvalidate(wrong, done) : done())),
+        () => new Promise<void>((resolve) => (this.onInvalidate ? this.onInvalidate(wrong, resolve) : resolve())),
       );
     }
     // An alias caches pages of its own. No reply may wait for an invalidation.

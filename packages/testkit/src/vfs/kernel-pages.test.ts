@@ -41,10 +41,10 @@ test("a dirty page that a recall writes back stores only its changed bytes", () 
     const [mine, theirs] = [await one.open(ino), await other.open(ino)];
     await other.write(theirs, 0, "aaaa");
     await one.read(mine, 0, 4096);
-    one.vfs.onInvalidate = (what, done) => {
-      if (what.kind !== "inode") return done?.();
+    one.vfs.onInvalidate = (what, resolve = () => undefined) => {
+      if (what.kind !== "inode") return resolve();
       toldBy(one);
-      Promise.resolve(one.vfs.write(mine, 0, Buffer.from("aMaa"), fromMap)).then(done, done);
+      Promise.resolve(one.vfs.write(mine, 0, Buffer.from("aMaa"), fromMap)).then(resolve, resolve);
     };
     await other.write(theirs, 3, "T");
     await one.vfs.sync(mine, false);

@@ -4,7 +4,6 @@ import type { GrantedLease, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { Operation } from "../cache/pins.ts";
-import { Attempts } from "../commands/attempts.ts";
 import { idleParts } from "../testing/all-leased.ts";
 import { Leases, NotLeased } from "./leases.ts";
 

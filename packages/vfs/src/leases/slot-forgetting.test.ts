@@ -24,7 +24,7 @@ class PageCache {
 
   constructor(pageBytes = 4096) {
     this.#pageBytes = pageBytes;
-    this.pages = new KernelPages({ invalidate: (what, done) => void this.#drop(what).then(done), isOpen: () => true }, { pageBytes });
+    this.pages = new KernelPages({ invalidate: (what, resolve) => void this.#drop(what).then(resolve), isOpen: () => true }, { pageBytes });
   }
 
   async #drop(what: Invalidation): Promise<void> {
