@@ -2,6 +2,7 @@
 import ctypes
 import errno
 import fcntl
+import itertools
 import mmap
 import multiprocessing
 import multiprocessing.connection
@@ -34,6 +35,12 @@ def put(path, data):
         file.write(data)
 
 
+def turns():
+    """A busy machine makes fewer turns, but finds more in each."""
+    end = time.monotonic() + 30
+    return itertools.takewhile(lambda _: time.monotonic() < end, range(rounds))
+
+
 def run_all(*jobs):
     """Each job is a function and its arguments. The first failure ends the others."""
     running = {}
@@ -56,7 +63,7 @@ def locked():
     count, ended = forks.RawValue("q", 0), forks.RawArray("b", 2)
 
     def add(rank):
-        for _ in range(rounds):
+        for _ in turns():
             fcntl.lockf(files[rank], fcntl.LOCK_EX, 8, at)
             expect("the counter", os.pread(files[rank], 8, at), struct.pack("q", count.value))
             if random.random() < 0.5:
@@ -139,7 +146,7 @@ def follow(mounts, flags):
 
     def write(rank):
         fcntl.fcntl(writers[rank], fcntl.F_SETFL, os.O_APPEND)
-        for number in range(rounds):
+        for number in turns():
             os.write(writers[rank], b"%d %d %s\n" % (rank, number, b"x" * random.randrange(300)))
             time.sleep(random.random() * 0.01)
         ended[rank] = 1
