@@ -145,9 +145,21 @@ export function rightsInStack(stack: string): boolean | null {
 /** Numbers of system calls, where they are known. 32-bit programs have others. */
 const calls = (
   {
-    x64: { lseek: 8, truncates: [77], writes: [1, 18, 20, 40, 209, 275, 296, 328], pwritev2: 328 },
-    arm64: { lseek: 62, truncates: [46], writes: [2, 64, 66, 68, 70, 71, 76, 287], pwritev2: 287 },
-  } as Record<string, { lseek: number; truncates: number[]; writes: number[]; pwritev2: number }>
+    x64: {
+      lseek: 8,
+      looks: [0, 2, 4, 5, 6, 17, 19, 257, 262, 295, 327, 332],
+      truncates: [77],
+      writes: [1, 18, 20, 40, 209, 275, 296, 328],
+      pwritev2: 328,
+    },
+    arm64: {
+      lseek: 62,
+      looks: [56, 63, 65, 67, 69, 79, 80, 286, 291],
+      truncates: [46],
+      writes: [2, 64, 66, 68, 70, 71, 76, 287],
+      pwritev2: 287,
+    },
+  } as Record<string, { lseek: number; looks: number[]; truncates: number[]; writes: number[]; pwritev2: number }>
 )[process.arch];
 
 /** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
@@ -168,9 +180,10 @@ export function isInWrite(threadId: number): boolean | null {
   return calls?.writes.includes(number) === true ? true : null;
 }
 
-/** Whether the thread is inside lseek(2), and so holds the lock of its file. False if unknown. */
-export function isSeeking(threadId: number): boolean {
-  return calls !== undefined && Number(callOf(threadId, stackReadsMax)?.[0]) === calls.lseek;
+/** Whether the thread holds the lock of its file. lseek does, and open, read and stat do not. */
+export function holdsFileLock(threadId: number): boolean | null {
+  const number = Number(callOf(threadId, stackReadsMax)?.[0]);
+  return number === calls?.lseek ? true : calls?.looks.includes(number) === true ? false : null;
 }
 
 /** RWF_APPEND and RWF_NOAPPEND of pwritev2(2). */
@@ -178,7 +191,9 @@ const callFlag = { append: 0x10, noAppend: 0x20 };
 const nap = new Int32Array(new SharedArrayBuffer(4));
 const napsMax = 200;
 
-/** What the flags of the thread's call say about its WRITE. The request has only those of the file. */
+/**
+ * What the flags of the thread's call say about its WRITE. The request has only those of the file.
+ */
 export function appendsByCall(threadId: number): boolean | null {
   let call = callOf(threadId, 2);
   // A thread that waits for a core shows its stack, and its arguments only when it sleeps.

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { KernelSizes } from "./kernel-sizes.ts";
 
 const ino = inodeNumber(2, 1);
-const idle = { clock: new ManualClock(), isSeeking: () => false };
+const idle = { clock: new ManualClock(), holdsFileLock: () => false };
 const entryOf = (sizeBytes: number): Entry => ({
   attributes: { ino, sizeBytes, kind: "file" } as Attributes,
   validity: { attributesMs: 0, entryMs: 0 },

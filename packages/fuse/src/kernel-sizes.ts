@@ -25,7 +25,7 @@ export interface KernelSizesParts {
   readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting">;
   readonly invalidator: Pick<Invalidator, "invalidate" | "raiseBetweenWrites">;
   readonly clock: Clock;
-  readonly isSeeking: (threadId: number) => boolean;
+  readonly holdsFileLock: (threadId: number) => boolean | null;
   readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
 
@@ -35,7 +35,7 @@ interface Known {
   raising: Promise<void> | null;
 }
 
-/** The caller that waits for the size may itself hold the lock that writes take. */
+/** A caller that the mount cannot see may itself hold the lock that writes take. */
 const lockMsMax = 250;
 const none: Promise<unknown>[] = [];
 
@@ -86,9 +86,13 @@ export class KernelSizes {
   whenSafe(result: Awaitable<Entry>): Awaitable<Entry> {
     if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry));
     const { ino, sizeBytes } = result.attributes;
-    const raising = this.#mayBeMisplaced(ino) ? this.raise(ino, sizeBytes) : null;
-    const writes = raising === null ? this.#inTheWay(ino) : [raising, ...this.#inTheWay(ino)];
-    return writes.length === 0 ? result : Promise.all(writes).then(() => ({ ...result, validity: { attributesMs: 0, entryMs: 0 } }));
+    return this.#after(result, this.#mayBeMisplaced(ino) ? this.raise(ino, sizeBytes) : null);
+  }
+
+  #after(entry: Entry, raising: Promise<void> | null): Awaitable<Entry> {
+    const writes = this.#inTheWay(entry.attributes.ino);
+    if (writes.length === 0 && raising === null) return entry;
+    return Promise.all([raising, ...writes]).then(() => ({ ...entry, validity: { attributesMs: 0, entryMs: 0 } }));
   }
 
   /** The same, when the kernel also has at least this size if the file is open. */
@@ -96,34 +100,45 @@ export class KernelSizes {
     if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry, threadId));
     const { vfs } = this.#parts;
     const { ino, kind, sizeBytes } = result.attributes;
-    const raising =
-      kind === "file" && vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino) ? this.raise(ino, sizeBytes, threadId) : null;
-    const safe = this.whenSafe(result);
-    return raising === null ? safe : raising.then(() => safe);
+    const isRaised = kind === "file" && vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino);
+    const raising = isRaised ? this.raise(ino, sizeBytes) : null;
+    if (raising === null) return this.#after(result, null);
+    if (this.#mayBeMisplaced(ino)) return this.#after(result, this.#unlessLockedBy(threadId, ino, raising));
+    const safe = this.#after(result, null);
+    return raising.then(() => safe);
+  }
+
+  /** No write can begin while the caller holds the lock, so the size may rise at once. */
+  async #unlessLockedBy(threadId: number, ino: InodeNumber, raising: Promise<void>): Promise<void> {
+    const { clock, holdsFileLock } = this.#parts;
+    let isRaised = false;
+    const raised = raising.then(() => void (isRaised = true));
+    if (holdsFileLock(threadId) !== true) await waitAtMost(clock, lockMsMax, raised);
+    if (isRaised || holdsFileLock(threadId) === false) return raised;
+    await Promise.all(this.#inTheWay(ino));
+    const sizeBytes = this.#known.get(ino)?.sizeBytesMin ?? 0;
+    if (sizeBytes > 0) await this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes });
   }
 
   /** Null if the kernel has at least this size already. */
-  raise(ino: InodeNumber, sizeBytes: number, threadId = 0): Promise<void> | null {
+  raise(ino: InodeNumber, sizeBytes: number): Promise<void> | null {
     const last = this.#known.get(ino);
     if (sizeBytes === 0 || (last !== undefined && last.sizeBytesMin >= sizeBytes)) return last?.raising ?? null;
     const known: Known = { sizeBytesMin: sizeBytes, raising: null };
-    known.raising = this.#send(ino, known, threadId).then(() => void (known.raising = null));
+    known.raising = this.#send(ino, known).then(() => void (known.raising = null));
     if (this.#parts.vfs.isOpen?.(ino) === true) this.#known.set(ino, known);
     return known.raising;
   }
 
-  /** It reads the size after each wait, because the file may have been cut meanwhile. */
-  async #send(ino: InodeNumber, known: Known, threadId: number): Promise<void> {
-    const { clock, invalidator, isSeeking } = this.#parts;
+  /** It reads the size after the wait, because the file may have been cut meanwhile. */
+  async #send(ino: InodeNumber, known: Known): Promise<void> {
+    const { invalidator } = this.#parts;
     await Promise.all(this.#inTheWay(ino));
-    if (known.sizeBytesMin > 0 && this.#mayBeMisplaced(ino) && !isSeeking(threadId)) {
-      let isRaised = false;
-      const raised = invalidator.raiseBetweenWrites(ino, known.sizeBytesMin).then(() => (isRaised = true));
-      await waitAtMost(clock, lockMsMax, raised);
-      if (isRaised) return;
-      await Promise.all(this.#inTheWay(ino));
-    }
-    if (known.sizeBytesMin > 0) await invalidator.invalidate({ kind: "size", ino, sizeBytes: known.sizeBytesMin });
+    const sizeBytes = known.sizeBytesMin;
+    if (sizeBytes === 0) return;
+    await (this.#mayBeMisplaced(ino)
+      ? invalidator.raiseBetweenWrites(ino, sizeBytes)
+      : invalidator.invalidate({ kind: "size", ino, sizeBytes }));
   }
 
   /** The kernel may take this size from a reply. */

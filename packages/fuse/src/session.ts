@@ -12,7 +12,7 @@
 import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
-import { idsOf, isSeeking } from "./callers.ts";
+import { holdsFileLock, idsOf } from "./callers.ts";
 import type { Context, Operation, ReplyWith, Undo, Wait } from "./context.ts";
 import type { Device } from "./device.ts";
 import { DirectWrites } from "./direct-writes.ts";
@@ -154,7 +154,7 @@ export class FuseSession {
     const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads, nextTurn } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
     const kernel = { vfs: this.#vfs, invalidator: this.#invalidator };
-    const sizes = new KernelSizes({ ...kernel, clock: this.#clock, directWrites: this.#directWrites, isSeeking });
+    const sizes = new KernelSizes({ ...kernel, clock: this.#clock, directWrites: this.#directWrites, holdsFileLock });
     const hasRequestIn = (directory: InodeNumber): boolean =>
       [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
     this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");

@@ -51,6 +51,11 @@ import { inlinePrefetchOptions, leasePrefetchOptions, namePrefetchOptions, withD
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type { Invalidation } from "./vfs.ts";
 
+interface KernelParts extends Pick<SlotForgettingParts, "invalidate" | "kernelPages" | "onUnleased"> {
+  readonly writtenPages: WrittenPages;
+  readonly sizes: OpenSizes;
+}
+
 export abstract class VfsAssembly {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
   /** Late changes of this mount that were not applied as they were made. */
@@ -117,20 +122,17 @@ export abstract class VfsAssembly {
     const locks = (this.locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
-    const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
-    const writtenPages = new WrittenPages({ clock, invalidate: tell }, options);
-    const kernelPages = (this.kernelPages = new KernelPages({ invalidate: tell, isOpen: (ino) => references.isOpen(ino) }, options));
-    const sizes = (this.sizes = new OpenSizes({ clock, state, attempts, leases, invalidate: tell }));
-    const kernel = { kernelPages, sizes, pool, errors: () => this.openFiles.errors };
+    const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);
+    [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];
     const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
     const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
+    const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors };
     const content = new FileContent(
       { ...parts, ...kernel, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
-    const toKernel = { kernelPages, invalidate: tell, onUnleased: (inos: readonly InodeNumber[]) => this.#followSizes(inos) };
     const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, ...toKernel });
     [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
     [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
@@ -153,13 +155,23 @@ export abstract class VfsAssembly {
     const ids = parts.ids ?? null;
     const late = (this.late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
-    const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>
       this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
     const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
-    remote.listener = sessionEvents({ ...told, logger, invalidate, load });
+    remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load });
+  }
+
+  #kernelParts({ clock }: CachedVfsParts, options: CachedVfsOptions, attempts: Attempts): KernelParts {
+    const invalidate: KernelParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
+    return {
+      invalidate,
+      writtenPages: new WrittenPages({ clock, invalidate }, options),
+      kernelPages: new KernelPages({ invalidate, isOpen: (ino) => this.references.isOpen(ino) }, options),
+      sizes: new OpenSizes({ clock, state: this.state, attempts, leases: this.leases, invalidate }),
+      onUnleased: (inos) => this.#followSizes(inos),
+    };
   }
 
   /** Not where this mount writes too: its requests would end the stakes of all writers. */

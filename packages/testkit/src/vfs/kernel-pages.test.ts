@@ -1,4 +1,6 @@
-/** What a mount tells its kernel about a file that another mount uses, and what it does with pages. */
+/**
+ * What a mount tells its kernel about a file that another mount uses, and what it does with pages.
+ */
 import type { Invalidation } from "@cfs/vfs";
 import { expect, test } from "vitest";
 import { root, withTwo } from "./fixture.ts";

@@ -118,7 +118,9 @@ export class KernelPages {
     return refilled.beginBytes < endOf(written) && written.offsetBytes < refilled.endBytes;
   }
 
-  /** Inside the step of a read: it must not fill the pages of a waiting write with the old bytes. */
+  /**
+   * Inside the step of a read: it must not fill the pages of a waiting write with the old bytes.
+   */
   mustFollowWrites(read: Pages): void {
     for (const [{ kind, hasRun, pages }, answered] of this.#files.get(read.ino)?.requests ?? [])
       if (kind === "write" && !hasRun && overlap(pages, read)) throw new MustWait(() => answered, true);

@@ -267,7 +267,9 @@ export class Leases {
     return this.#held.get(key)?.isTrusted === true;
   }
 
-  /** Ends the turn on the file if another mount waits to read it. True if others read it, or will. */
+  /**
+   * Ends the turn on the file if another mount waits to read it. True if others read it, or will.
+   */
   admitReaders(ino: InodeNumber): boolean {
     this.#recalls.admitReaders(ino);
     return this.isHeld(ino) && !this.mayChange(ino);

@@ -336,8 +336,8 @@ export class OpenFiles {
 
   /**
    * Pages that the kernel has of an inode are good when they came while this mount had the lease,
-   * without a break. The first open under a lease has the kernel drop the others. But the kernel does
-   * that some time after the reply, so each open asks for it until one handle is `used`.
+   * without a break. The first open under a lease has the kernel drop the others. But the kernel
+   * does that some time after the reply, so each open asks for it until one handle is `used`.
    */
   #hasPages({ handle, ino, caller }: FileHandle | DirectoryHandle): boolean {
     // The kernel drops no pages at an open for a command, such as `cfs warmup`.

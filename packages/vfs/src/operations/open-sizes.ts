@@ -33,7 +33,9 @@ export class OpenSizes {
     this.#parts = parts;
   }
 
-  /** Resolves when the kernel has the present size. Never rejects: the next read reports an error. */
+  /**
+   * Resolves when the kernel has the present size. Never rejects: the next read reports an error.
+   */
   async raise(ino: InodeNumber): Promise<void> {
     const { clock, state, attempts, leases, invalidate } = this.#parts;
     let raised: Promise<void> | undefined;
