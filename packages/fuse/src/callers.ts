@@ -148,6 +148,79 @@ export function rightsInStack(stack: string): boolean | null {
   return / fuse_perm(ission|_getattr)\b/.test(stack) && !/ (fuse_getattr|vfs_getattr)/.test(stack);
 }
 
+/** Numbers of system calls, where they are known. 32-bit programs have others. */
+const calls = (
+  {
+    x64: {
+      lseek: 8,
+      looks: [0, 2, 4, 5, 6, 17, 19, 257, 262, 295, 327, 332],
+      truncates: [77],
+      writes: [1, 18, 20, 40, 209, 275, 296, 328],
+      pwritev2: 328,
+    },
+    arm64: {
+      lseek: 62,
+      looks: [56, 63, 65, 67, 69, 79, 80, 286, 291],
+      truncates: [46],
+      writes: [2, 64, 66, 68, 70, 71, 76, 287],
+      pwritev2: 287,
+    },
+  } as Record<string, { lseek: number; looks: number[]; truncates: number[]; writes: number[]; pwritev2: number }>
+)[process.arch];
+
+/** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
+function callOf(threadId: number, readsMax: number): readonly string[] | null {
+  let line: string | null = null;
+  if (threadId <= 0 || !isOurProc()) return null;
+  for (let count = 0; count < readsMax && (count === 0 || line?.startsWith("running") === true); count++)
+    line = readProc(threadId, "syscall");
+  return line?.split(" ") ?? null;
+}
+
+/** Whether the thread that has sent a truncate is inside a write, and not inside ftruncate(2). */
+export function isInWrite(threadId: number): boolean | null {
+  const number = Number(callOf(threadId, stackReadsMax)?.[0]);
+  const stack = threadId > 0 && isOurProc() ? (readProc(threadId, "stack") ?? "") : "";
+  if (/ fuse_(direct_IO|do_truncate)\b/.test(stack)) return true;
+  if (/ (fuse_setattr|notify_change)\b/.test(stack) || calls?.truncates.includes(number) === true) return false;
+  return calls?.writes.includes(number) === true ? true : null;
+}
+
+/** Whether the thread holds the lock of its file. lseek does, and open, read and stat do not. */
+export function holdsFileLock(threadId: number): boolean | null {
+  const number = Number(callOf(threadId, stackReadsMax)?.[0]);
+  return number === calls?.lseek ? true : calls?.looks.includes(number) === true ? false : null;
+}
+
+/** RWF_APPEND and RWF_NOAPPEND of pwritev2(2). */
+const callFlag = { append: 0x10, noAppend: 0x20 };
+const nap = new Int32Array(new SharedArrayBuffer(4));
+const napsMax = 200;
+
+/**
+ * What the flags of the thread's call say about its WRITE. The request has only those of the file.
+ */
+export function appendsByCall(threadId: number): boolean | null {
+  let call = callOf(threadId, 2);
+  // A thread that waits for a core shows its stack, and its arguments only when it sleeps.
+  if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId))
+    for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {
+      Atomics.wait(nap, 0, 0, 0.1);
+      call = callOf(threadId, 1);
+    }
+  const flags = calls !== undefined && Number(call?.[0]) === calls.pwritev2 ? Number(call?.[6]) : 0;
+  return (flags & callFlag.append) !== 0 ? true : (flags & callFlag.noAppend) !== 0 ? false : null;
+}
+
+function isOutsidePwritev2(threadId: number): boolean {
+  try {
+    return !/pwritev|vfs_writev/.test(readStack(threadId));
+  } catch {
+    // The thread has ended, or this process may not see its stack.
+    return true;
+  }
+}
+
 /**
  * The 32-bit number at an address of its memory. Off this thread, since a process that hangs may
  * hold the lock of its memory.

@@ -1,5 +1,6 @@
 /**
- * Makes sure that the kernel knows the size of a file that another mount has extended.
+ * Makes sure that the kernel knows the size of a file that another mount has extended, and that it
+ * learns no size before the bytes up to there are right.
  *
  * A read through the page cache, and SEEK_END, end at the size in the kernel's inode. The kernel
  * sends a GETATTR first. But it ignores the reply if the file was invalidated since the request
@@ -8,14 +9,24 @@
  *
  * The message leaves an empty page that splits the next read-ahead. After a cut, the kernel could
  * then take the end from the wrong part. So it is sent only if the size may have grown.
+ *
+ * A write can leave wrong pages until it is answered: the zeros behind the old end, or an append
+ * at the wrong place. The new size would let programs read them. So it waits for such writes.
+ * An append through the page cache is in its page long before its request comes. So the size of a
+ * file with such appends rises only between two writes.
  */
-import type { InodeNumber } from "@cfs/core";
+import { waitAtMost } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
+import type { DirectWrites } from "./direct-writes.ts";
 import type { Invalidator } from "./invalidate.ts";
 
 export interface KernelSizesParts {
-  readonly vfs: Pick<Vfs, "isShared">;
-  readonly invalidator: Pick<Invalidator, "invalidate">;
+  readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting">;
+  readonly invalidator: Pick<Invalidator, "invalidate" | "raiseBetweenWrites">;
+  readonly clock: Clock;
+  readonly holdsFileLock: (threadId: number) => boolean | null;
+  readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
 
 interface Known {
@@ -24,23 +35,110 @@ interface Known {
   raising: Promise<void> | null;
 }
 
+/** A caller that the mount cannot see may itself hold the lock that writes take. */
+const lockMsMax = 250;
+const none: Promise<unknown>[] = [];
+
 export class KernelSizes {
   readonly #parts: KernelSizesParts;
   /** Only of open files. */
   readonly #known: Map<InodeNumber, Known> = new Map();
+  /** Writes without an answer, and whether each has bypassed the page cache. */
+  readonly #writes: Map<InodeNumber, Map<Promise<unknown>, boolean>> = new Map();
+  /** Open files to which a program has appended through the page cache. */
+  readonly #appended: Set<InodeNumber> = new Set();
 
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
   }
 
-  /** The attributes of an open file, when the kernel's size is at least theirs. */
-  whenKnown(result: Awaitable<Entry>): Awaitable<Entry> {
-    if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry));
+  appendsThroughCache(ino: InodeNumber): void {
+    this.#appended.add(ino);
+  }
+
+  #mayBeMisplaced(ino: InodeNumber): boolean {
+    return this.#appended.size > 0 && this.#appended.has(ino) && this.#parts.vfs.isShared(ino);
+  }
+
+  /** Notes a direct write, or an append through the page cache. Returns `answer`. */
+  writing(ino: InodeNumber, isDirect: boolean, answer: Awaitable<number>): Awaitable<number> {
+    if (!(answer instanceof Promise)) return answer;
+    const writes = this.#writes.get(ino) ?? new Map<Promise<unknown>, boolean>();
+    const end = (): void => void (writes.delete(ended) && writes.size === 0 && this.#writes.delete(ino));
+    const ended: Promise<void> = answer.then(end, end);
+    this.#writes.set(ino, writes.set(ended, isDirect));
+    return answer;
+  }
+
+  #inTheWay(ino: InodeNumber): Promise<unknown>[] {
+    const writes = this.#writes.size === 0 ? undefined : this.#writes.get(ino);
+    if (writes === undefined) return none;
+    const hasPages = this.#parts.directWrites.mayLeavePages(ino);
+    return [...writes].filter(([, isDirect]) => hasPages || !isDirect).map(([ended]) => ended);
+  }
+
+  /** Whether a reply may show the size now. */
+  isSafe(ino: InodeNumber): boolean {
+    return this.#inTheWay(ino).length === 0 && !this.#mayBeMisplaced(ino);
+  }
+
+  /** The entry, when a reply may show its size. Its lease may have ended during a wait. */
+  whenSafe(result: Awaitable<Entry>): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry));
     const { ino, sizeBytes } = result.attributes;
-    if (sizeBytes === 0 || !this.#parts.vfs.isShared(ino)) return result;
+    return this.#after(result, this.#mayBeMisplaced(ino) ? this.raise(ino, sizeBytes) : null);
+  }
+
+  #after(entry: Entry, raising: Promise<void> | null): Awaitable<Entry> {
+    const writes = this.#inTheWay(entry.attributes.ino);
+    if (writes.length === 0 && raising === null) return entry;
+    return Promise.all([raising, ...writes]).then(() => ({ ...entry, validity: { attributesMs: 0, entryMs: 0 } }));
+  }
+
+  /** The same, when the kernel also has at least this size if the file is open. */
+  whenKnown(result: Awaitable<Entry>, threadId = 0): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry, threadId));
+    const { vfs } = this.#parts;
+    const { ino, kind, sizeBytes } = result.attributes;
+    const isRaised = kind === "file" && vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino);
+    const raising = isRaised ? this.raise(ino, sizeBytes) : null;
+    if (raising === null) return this.#after(result, null);
+    if (this.#mayBeMisplaced(ino)) return this.#after(result, this.#unlessLockedBy(threadId, ino, raising));
+    const safe = this.#after(result, null);
+    return raising.then(() => safe);
+  }
+
+  /** No write can begin while the caller holds the lock, so the size may rise at once. */
+  async #unlessLockedBy(threadId: number, ino: InodeNumber, raising: Promise<void>): Promise<void> {
+    const { clock, holdsFileLock } = this.#parts;
+    let isRaised = false;
+    const raised = raising.then(() => void (isRaised = true));
+    if (holdsFileLock(threadId) !== true) await waitAtMost(clock, lockMsMax, raised);
+    if (isRaised || holdsFileLock(threadId) === false) return raised;
+    await Promise.all(this.#inTheWay(ino));
+    const sizeBytes = this.#known.get(ino)?.sizeBytesMin ?? 0;
+    if (sizeBytes > 0) await this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes });
+  }
+
+  /** Null if the kernel has at least this size already. */
+  raise(ino: InodeNumber, sizeBytes: number): Promise<void> | null {
     const last = this.#known.get(ino);
-    const { raising } = last !== undefined && last.sizeBytesMin >= sizeBytes ? last : this.#raise(ino, sizeBytes);
-    return raising === null ? result : raising.then(() => result);
+    if (sizeBytes === 0 || (last !== undefined && last.sizeBytesMin >= sizeBytes)) return last?.raising ?? null;
+    const known: Known = { sizeBytesMin: sizeBytes, raising: null };
+    known.raising = this.#send(ino, known).then(() => void (known.raising = null));
+    if (this.#parts.vfs.isOpen?.(ino) === true) this.#known.set(ino, known);
+    return known.raising;
+  }
+
+  /** It reads the size after the wait, because the file may have been cut meanwhile. */
+  async #send(ino: InodeNumber, known: Known): Promise<void> {
+    const { invalidator } = this.#parts;
+    await Promise.all(this.#inTheWay(ino));
+    const sizeBytes = known.sizeBytesMin;
+    if (sizeBytes === 0) return;
+    await (this.#mayBeMisplaced(ino)
+      ? invalidator.raiseBetweenWrites(ino, sizeBytes)
+      : invalidator.invalidate({ kind: "size", ino, sizeBytes }));
   }
 
   /** The kernel may take this size from a reply. */
@@ -52,12 +150,6 @@ export class KernelSizes {
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
     this.#known.delete(ino);
-  }
-
-  #raise(ino: InodeNumber, sizeBytes: number): Known {
-    const known: Known = { sizeBytesMin: sizeBytes, raising: null };
-    known.raising = this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes }).then(() => void (known.raising = null));
-    this.#known.set(ino, known);
-    return known;
+    if (this.#appended.size > 0 && !this.#parts.vfs.isOpenForWriting(ino)) this.#appended.delete(ino);
   }
 }

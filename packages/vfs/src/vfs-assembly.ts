@@ -1,6 +1,6 @@
 /** Builds the parts of a `CachedVfs`, and connects them with each other and with the session. */
 import { CfsError } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { InodeNumber, Logger } from "@cfs/core";
 import { LiveTree } from "./applier/live-tree.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
@@ -19,6 +19,7 @@ import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
 import { DirectoryShares } from "./leases/directory-shares.ts";
+import { KernelPages } from "./leases/kernel-pages.ts";
 import { Leases } from "./leases/leases.ts";
 import { Seals } from "./leases/seals.ts";
 import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
@@ -31,6 +32,7 @@ import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
 import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
+import { OpenSizes } from "./operations/open-sizes.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
 import type { ReadPermitsParts } from "./operations/read-permits.ts";
 import { References } from "./operations/references.ts";
@@ -48,6 +50,11 @@ import { WrittenPages } from "./stakes/written-pages.ts";
 import { inlinePrefetchOptions, leasePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type { Invalidation } from "./vfs.ts";
+
+interface KernelParts extends Pick<SlotForgettingParts, "invalidate" | "kernelPages" | "onUnleased"> {
+  readonly writtenPages: WrittenPages;
+  readonly sizes: OpenSizes;
+}
 
 export abstract class VfsAssembly {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
@@ -76,6 +83,8 @@ export abstract class VfsAssembly {
   protected readonly ranges: FileRanges;
   protected readonly entries: Entries;
   readonly leases: Leases;
+  protected readonly kernelPages: KernelPages;
+  protected readonly sizes: OpenSizes;
   protected readonly stakes: Stakes;
   protected readonly staked: StakedContent;
   protected readonly forgetting: SlotForgettingParts;
@@ -87,7 +96,7 @@ export abstract class VfsAssembly {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
     const leases: Leases = (this.leases = new Leases({
-      ...givingBack(clock, options.pageBytes, () => this.forgetting),
+      ...givingBack(clock, () => this.forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       sendHeldBack: () => this.content.directoryAtimes.sendAll(),
       isDark: (key) => remote.dark?.has(key) === true,
@@ -113,17 +122,18 @@ export abstract class VfsAssembly {
     const locks = (this.locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
-    const tell: SlotForgettingParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
-    const writtenPages = new WrittenPages({ clock, pool, invalidate: tell }, options);
+    const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);
+    [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];
     const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
     const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
+    const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors };
     const content = new FileContent(
-      { ...parts, reader, state, commands, attempts, runs, staked, writtenPages, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, ...kernel, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
-    const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, invalidate: tell });
+    const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, ...toKernel });
     [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
     [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
     this.recentStatistics = new RecentStatistics({ remote, durability, clock });
@@ -145,13 +155,29 @@ export abstract class VfsAssembly {
     const ids = parts.ids ?? null;
     const late = (this.late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
-    const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
     const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>
       this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
     const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
-    remote.listener = sessionEvents({ ...told, logger, invalidate, load });
+    remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load });
+  }
+
+  #kernelParts({ clock }: CachedVfsParts, options: CachedVfsOptions, attempts: Attempts): KernelParts {
+    const invalidate: KernelParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
+    return {
+      invalidate,
+      writtenPages: new WrittenPages({ clock, invalidate }, options),
+      kernelPages: new KernelPages({ invalidate, isOpen: (ino) => this.references.isOpen(ino) }, options),
+      sizes: new OpenSizes({ clock, state: this.state, attempts, leases: this.leases, invalidate }),
+      onUnleased: (inos) => this.#followSizes(inos),
+    };
+  }
+
+  /** Not where this mount writes too: its requests would end the stakes of all writers. */
+  #followSizes(inos: readonly InodeNumber[]): void {
+    const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.isContested(ino));
+    for (const ino of this.openFiles.onlyRead(wanted)) this.sizes.raise(ino).catch(() => undefined); // It never rejects.
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {

@@ -174,7 +174,16 @@ export interface FileSystemStatistics {
 export type Invalidation =
   | { readonly kind: "inode"; readonly ino: InodeNumber }
   | { readonly kind: "attributes"; readonly ino: InodeNumber }
-  | { readonly kind: "pages"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
+  | {
+      readonly kind: "pages";
+      readonly ino: InodeNumber;
+      readonly offsetBytes: number;
+      readonly lengthBytes: number;
+      /** It waits for no other invalidation. "unlessLocked" also ends at a page that is locked. */
+      readonly lane?: "apart" | "unlessLocked";
+    }
+  /** That the file is shorter than this. `isOfAppend`: an append waits for it, and has no wrong page left. */
+  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number; readonly isOfAppend?: true }
   | { readonly kind: "entry"; readonly parent: InodeNumber; readonly name: Name }
   /** The names that lead to the inode, and the missing names in it. No other name has changed. */
   | { readonly kind: "namesOf"; readonly ino: InodeNumber }
@@ -193,6 +202,10 @@ export interface WriteOptions {
   readonly needsLease?: boolean;
   /** Whether the bytes go to the end of the file, and not to the offset. Default: as the file was opened. */
   readonly appends?: boolean;
+  /** Asks the system call whether it appends. It is costly, and valid until `write` returns. */
+  readonly callAppends?: () => boolean;
+  /** If this is an append, the next write of the handle may be a part of the same call. */
+  readonly mayContinue?: boolean;
   /** Who writes, where `killSetId` asks for its groups; default: who opened the file. */
   readonly caller?: Caller;
 }
@@ -268,6 +281,8 @@ export interface Vfs {
   allocate(handle: number, mode: number, offsetBytes: number, lengthBytes: number, caller: Caller): Awaitable<void>;
   /** Somebody has it open for writing: only then a kernel with a write-back cache may hold bytes that were not written yet. */
   isOpenForWriting(ino: InodeNumber): boolean;
+  /** A Vfs whose files other mounts can extend must have this method. */
+  isOpen?(ino: InodeNumber): boolean;
   /** Whether another mount may have changed the file since the kernel heard of its size. */
   isShared(ino: InodeNumber): boolean;
   /** It has set-user-id or set-group-id, or nobody knows without a wait. */

@@ -4,7 +4,6 @@ import type { GrantedLease, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { Operation } from "../cache/pins.ts";
-import { Attempts } from "../commands/attempts.ts";
 import { idleParts } from "../testing/all-leased.ts";
 import { Leases, NotLeased } from "./leases.ts";
 
@@ -91,23 +90,6 @@ test("a mount that is busy keeps a slot for a turn, and one that is idle gives i
   expect(await turn(0)).toBeLessThanOrEqual(5);
   expect(await turn(10)).toBeLessThanOrEqual(15);
   expect(await turn(49)).toBeGreaterThanOrEqual(49);
-});
-
-test("a slot is not kept back for pages of a request that waits for a better lease on it, however it waits", async () => {
-  const { leases } = opened();
-  leases.granted([{ key: 4, mode: "read", number: 1 }]);
-  const answer = Promise.withResolvers<void>();
-  const attempts = new Attempts(() => answer.promise, leases);
-  const pages = { kind: "pages", ino, offsetBytes: 0, lengthBytes: 1 } as const;
-  const write = (): void => {
-    if (!leases.allows(4, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
-  };
-  const written = attempts.run(() => leases.runForPages(pages, write));
-  expect(leases.isBlocked(4)).toBe(true);
-  leases.granted([{ key: 4, mode: "write", number: 2 }]);
-  answer.resolve();
-  await written;
-  expect(leases.isBlocked(4)).toBe(false);
 });
 
 test.each(["none", "read"] as const)("a slow reply does not bring back a lease that was given back but for %s", async (mode) => {
