@@ -308,6 +308,6 @@ export { listInodeNumbers } from "./state/state-scans.ts";
 export { groupOfNew } from "./operations/make-node.ts";
 export { trashTimeUs } from "./trash/note-removal.ts";
 export { inheritedBytes, nameGrowthBytes, xattrGrowthBytes } from "./quotas/charges.ts";
-export { rulesWithCatchUp, rulesWithFullCharges, rulesWithSixLeaders, rulesWithUnsureVoters, rulesWithViewFacts } from "./rules-version.ts";
+export { rulesWithCatchUp, rulesWithFullCharges, rulesWithSixLeaders, rulesWithViewFacts } from "./rules-version.ts";
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
 export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";

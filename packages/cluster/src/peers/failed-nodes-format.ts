@@ -1,5 +1,5 @@
 /**
- * The nodes that the sender counts as failed. From rules version 12 on, the frame travels between
+ * The nodes that the sender counts as failed. From release 0.5.0 on, the frame travels between
  * the batches of a Raft stream.
  *
  *     | 255 u8 | number varint … to the end |

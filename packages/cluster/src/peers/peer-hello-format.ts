@@ -7,7 +7,7 @@
  * The receiver answers with one frame, which 0.1.0 and 0.2.0 ignore. Its reader skips further
  * bytes. From rules version 8 on, batches with the replies of native code can follow it.
  *
- * | release | from 0.4.0 on: holds upgrades u8 |
+ * | release | from 0.4.0 on: holds upgrades u8 | from 0.5.0 on: 1 u8 |
  */
 import { ByteReader, ByteWriter, CfsError, readRelease } from "@cfs/core";
 import { rulesWithSnapshots } from "@cfs/namespace";
@@ -25,6 +25,8 @@ export interface PeerWelcome {
   readonly release: string;
   /** It runs with --hold-upgrade. Null: its release has no such flag. */
   readonly holdsUpgrade: boolean | null;
+  /** Its release knows unsure voters and failed nodes. */
+  readonly knowsUnsure: boolean;
 }
 
 const version = 3;
@@ -43,12 +45,12 @@ export function decodePeerHello(bytes: Uint8Array): PeerHello {
 }
 
 export function encodePeerWelcome(release: string, holdsUpgrade: boolean): Uint8Array {
-  return new ByteWriter(32).latin1(release).u8(Number(holdsUpgrade)).take();
+  return new ByteWriter(32).latin1(release).u8(Number(holdsUpgrade)).u8(1).take();
 }
 
 export function decodePeerWelcome(bytes: Uint8Array): PeerWelcome {
   const reader = new ByteReader(bytes, "welcome of a node");
-  return { release: readRelease(reader), holdsUpgrade: reader.remaining === 0 ? null : reader.u8() !== 0 };
+  return { release: readRelease(reader), holdsUpgrade: reader.remaining === 0 ? null : reader.u8() !== 0, knowsUnsure: reader.remaining > 0 };
 }
 
 /** The first two releases send no welcome, but differ in their rules. Null for a later one. */

@@ -42,6 +42,7 @@ export class PeerLink {
   isDead = false;
   /** By the welcome on the open stream. The next process at this address may have other flags. */
   allowsUpgrade = false;
+  knowsUnsure = false;
 
   constructor(parts: PeerLinkParts, ends: LinkEnds) {
     this.address = ends.address;
@@ -115,6 +116,7 @@ export class PeerLink {
     this.#connection = null;
     this.#open = null;
     this.allowsUpgrade = false;
+    this.knowsUnsure = false;
   }
 
   #pause(pauseMs: number): Promise<void> {

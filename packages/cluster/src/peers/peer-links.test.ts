@@ -2,10 +2,12 @@
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
 import { MemoryKv, rulesWithHold } from "@cfs/namespace";
+import { decodePeerBatch } from "@cfs/replication";
 import type { PeerItem } from "@cfs/replication";
 import { MemoryTransport } from "@cfs/rpc";
 import { afterEach, expect, test } from "vitest";
 import { JournalMarks } from "./journal-marks.ts";
+import { encodePeerWelcome } from "./peer-hello-format.ts";
 import { PeerLinks } from "./peer-links.ts";
 
 const clusterId = "c".repeat(32);
@@ -199,4 +201,29 @@ test("a node holds an upgrade until its present process has said otherwise", asy
   await node(transport, 4, { rulesVersion, drives });
   await expect.poll(() => links.rulesVersionOf(4)).toBe(rulesVersion);
   expect(links.mayHoldUpgrade([4])).toBe(true);
+});
+
+test("a node of 0.4.0 gets no message about unsure voters, and its welcome is reported", async () => {
+  const transport = new MemoryTransport();
+  const [own, current] = [await node(transport, 1, { release: "0.5.0" }), await node(transport, 2, { release: "0.5.0" })];
+  const heard: Uint8Array[] = [];
+  const earlier = await transport.listen({ host: "n3", port: 1 }, (connection) => {
+    connection.onFrames = (frames) => heard.push(...frames.map(({ head }) => head));
+    connection.send({ head: encodePeerWelcome("0.4.0", false).slice(0, -1), payload: [] });
+  });
+  open.push(() => earlier.close());
+  own.links.events.onEarlierRelease = () => own.news.push("earlier");
+  own.links.connect(2, "n2:1");
+  await expect.poll(() => own.links.releaseOf(2)).toBe("0.5.0");
+  expect(own.news).not.toContain("earlier");
+  own.links.connect(3, "n3:1");
+  await expect.poll(() => own.news).toContain("earlier");
+
+  const plain = { type: "heartbeatReply", from: 1, to: 2, term: 1, round: 1 } as const;
+  const batch = [{ ...plain, nonce: 7 }, plain].map((message) => ({ type: "raft", group: 1, gate: 0, held: 0, message }) as const);
+  own.links.reportFailed(new Set([4]), [3]);
+  for (const to of [2, 3]) own.links.send(to, batch);
+  await expect.poll(() => current.received).toEqual([{ from: 1, batch }]);
+  // The hello and the marks come first.
+  await expect.poll(() => heard.slice(2).map((frame) => decodePeerBatch(frame))).toEqual([batch.slice(1)]);
 });

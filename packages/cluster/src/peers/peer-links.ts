@@ -6,7 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { rulesWithHold, rulesWithUnsureVoters } from "@cfs/namespace";
+import { rulesWithHold } from "@cfs/namespace";
 import type { AppendsLink, NativeAppends } from "@cfs/native";
 import { decodePeerBatch, isAboutForgetting } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
@@ -26,7 +26,7 @@ export interface PeerLinksParts {
   /** Takes back the memory of received payloads. */
   readonly pool: Pick<PayloadPool, "release">;
   readonly marks: JournalMarks;
-  /** Of this program. Without it, other nodes get no welcome. */
+  /** Of this program. Without it, no node sends a welcome, and all run this release. */
   readonly release?: string;
   /** This node runs with --hold-upgrade. Default: false. */
   readonly holdsUpgrade?: boolean | undefined;
@@ -42,7 +42,7 @@ export interface PeerEvents {
   onLink(peer: PeerId, isUp: boolean): void;
   /** Nothing counts that such a node says on a new stream. */
   isRemoved?(peer: PeerId): boolean;
-  /** A node has connected whose release knows no unsure voters. */
+  /** A node has answered whose release knows no unsure voters. */
   onEarlierRelease?(): void;
   /** Its drives are damaged or old. `why` continues "server 2 …". */
   onDamaged?(peer: PeerId, why: string): void;
@@ -118,7 +118,9 @@ export class PeerLinks implements Peers {
     }
   }
 
-  #welcomed(peer: PeerId, link: PeerLink, { release, holdsUpgrade }: PeerWelcome): void {
+  #welcomed(peer: PeerId, link: PeerLink, { release, holdsUpgrade, knowsUnsure }: PeerWelcome): void {
+    link.knowsUnsure = knowsUnsure;
+    if (!knowsUnsure) this.events.onEarlierRelease?.();
     this.#releases.set(peer, release);
     link.allowsUpgrade = holdsUpgrade === false;
     if (holdsUpgrade === true) this.#holding.add(peer);
@@ -208,18 +210,17 @@ export class PeerLinks implements Peers {
   }
 
   send(to: PeerId, batch: readonly PeerItem[]): void {
-    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(this.#readable(to, batch)));
+    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(this.#knowsUnsure(to) ? batch : batch.filter(isForAnyRelease)));
   }
 
-  /** An earlier release would close the stream. Until its hello has come, any node may be one. */
-  #readable(to: PeerId, batch: readonly PeerItem[]): readonly PeerItem[] {
-    if (batch.every(isForAnyRelease) || this.rulesVersionOf(to) >= rulesWithUnsureVoters) return batch;
-    return batch.filter(isForAnyRelease);
+  /** An earlier release would close the stream. Until its welcome has come, any node may be one. */
+  #knowsUnsure(peer: PeerId): boolean {
+    return this.#parts.release === undefined || this.#links.get(peer)?.knowsUnsure === true;
   }
 
   reportFailed(nodes: ReadonlySet<PeerId>, receivers: Iterable<PeerId>): void {
     for (const peer of receivers) {
-      if (this.rulesVersionOf(peer) >= rulesWithUnsureVoters)
+      if (this.#knowsUnsure(peer))
         this.#links.get(peer)?.send(() => [{ head: encodeFailedNodes(nodes), payload: [] }]);
     }
   }
@@ -304,7 +305,6 @@ export class PeerLinks implements Peers {
       this.onOutdated(refusal);
       return ignored;
     }
-    if (hello.rulesVersion < rulesWithUnsureVoters) this.events.onEarlierRelease?.();
     this.#incoming.set(connection, hello);
     this.#welcome(connection);
     this.connect(number, address);
