@@ -50,7 +50,8 @@ async function setUp() {
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
     const steps = [buildNative(), buildDashboard()];
     if (isTest) steps.push(installMoto(), installPythonChecks());
-    if (task === "test:system") steps.push(installS3Clients(), installPythonUsers(), installOldestFsspec(), installSambaModule(), installGuestKernel());
+    if (task === "test:system")
+      steps.push(installS3Clients(), installPythonUsers(), installOldestFsspec(), installSambaModule(), installGuestKernel());
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

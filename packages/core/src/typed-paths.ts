@@ -36,7 +36,8 @@ export function typedPath(text: string, base: string): string {
   if (text.includes("\0")) throw new UsageError("a path cannot contain a NUL byte");
   if (Buffer.byteLength(text) > pathBytesMax) throw new UsageError(`a path has at most ${pathBytesMax} bytes`);
   // It would name the directory "cfs:".
-  if (text.startsWith("cfs://")) throw new UsageError(`only Python takes a URL such as "${text}"; write the path, and give the host to --server`);
+  if (text.startsWith("cfs://"))
+    throw new UsageError(`only Python takes a URL such as "${text}"; write the path, and give the host to --server`);
   if (!/^~(?:\/|$)/.test(text)) {
     if (/^~[a-z_][\w-]*\//.test(text) && !existsSync(resolve(base, text.slice(0, text.indexOf("/")))))
       throw new UsageError(`cfs does not expand ~USER in "${text}"; write the absolute path`);

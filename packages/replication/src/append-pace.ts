@@ -1,5 +1,5 @@
 /**
- * Decides how long the spare voters of a group wait for its entries (decision 0128).
+ * Decides how long the spare voters of a group wait for its entries (decision 0132).
  *
  * Each append costs such a voter a block on each copy of its journal. So it gets a stream of small
  * writes once in a second. A pause, a late payload replica or another command ends the wait with

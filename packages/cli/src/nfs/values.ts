@@ -61,7 +61,8 @@ export function parseNetwork(given: string): string {
 export function parseSharePath(text: string): string {
   const names = text.split("/").filter((name) => name !== "");
   const isWrong = (name: string): boolean => name === "." || name === ".." || name.includes("\0") || Buffer.byteLength(name) > 255;
-  if (text === "" || text.startsWith("cfs://") || names.some(isWrong) || Buffer.byteLength(text) > 1000) throw new UsageError(`"${text}" is not a path such as /photos`);
+  if (text === "" || text.startsWith("cfs://") || names.some(isWrong) || Buffer.byteLength(text) > 1000)
+    throw new UsageError(`"${text}" is not a path such as /photos`);
   return `/${names.join("/")}`;
 }
 

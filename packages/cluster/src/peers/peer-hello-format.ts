@@ -50,7 +50,11 @@ export function encodePeerWelcome(release: string, holdsUpgrade: boolean): Uint8
 
 export function decodePeerWelcome(bytes: Uint8Array): PeerWelcome {
   const reader = new ByteReader(bytes, "welcome of a node");
-  return { release: readRelease(reader), holdsUpgrade: reader.remaining === 0 ? null : reader.u8() !== 0, knowsUnsure: reader.remaining > 0 };
+  return {
+    release: readRelease(reader),
+    holdsUpgrade: reader.remaining === 0 ? null : reader.u8() !== 0,
+    knowsUnsure: reader.remaining > 0,
+  };
 }
 
 /** The first two releases send no welcome, but differ in their rules. Null for a later one. */

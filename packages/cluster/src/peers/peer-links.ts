@@ -210,7 +210,8 @@ export class PeerLinks implements Peers {
   }
 
   send(to: PeerId, batch: readonly PeerItem[]): void {
-    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(this.#knowsUnsure(to) ? batch : batch.filter(isForAnyRelease)));
+    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld)
+      this.#links.get(to)?.send(() => framesOf(this.#knowsUnsure(to) ? batch : batch.filter(isForAnyRelease)));
   }
 
   /** An earlier release would close the stream. Until its welcome has come, any node may be one. */
@@ -220,8 +221,7 @@ export class PeerLinks implements Peers {
 
   reportFailed(nodes: ReadonlySet<PeerId>, receivers: Iterable<PeerId>): void {
     for (const peer of receivers) {
-      if (this.#knowsUnsure(peer))
-        this.#links.get(peer)?.send(() => [{ head: encodeFailedNodes(nodes), payload: [] }]);
+      if (this.#knowsUnsure(peer)) this.#links.get(peer)?.send(() => [{ head: encodeFailedNodes(nodes), payload: [] }]);
     }
   }
 

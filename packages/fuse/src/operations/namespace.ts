@@ -32,7 +32,9 @@ function lookup(context: Context, request: Request): void {
   if (vfs.lacksName(ino, name, caller))
     context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
   else {
-    const found = context.sizes.whenSafe(vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, true));
+    const found = context.sizes.whenSafe(
+      vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, true),
+    );
     const judged = (entry: Entry): Awaitable<Entry> => judgeFound(context, ino, name, entry, pid);
     context.answer(request, found instanceof Promise ? found.then(judged) : judged(found), replyEntry, forgetEntry);
   }

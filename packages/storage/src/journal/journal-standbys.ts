@@ -1,5 +1,5 @@
 /**
- * Reads the files that release 0.4.0 has left with standbys (decision 0128). Under load it wrote
+ * Reads the files that release 0.4.0 has left with standbys (decision 0132). Under load it wrote
  * only the first member of a file, and all headers said `hasStandbys` meanwhile. The other copies
  * lack any number of frames. No later release writes such a file.
  *
