@@ -32,8 +32,12 @@ const dataTests = [
   "packages/replication/src/group-log/group-log-{damage,crash.prop,faults.prop,reuse.prop}.test.ts",
   "packages/testkit/src/{sim/regressions,shard/batch-crashes}.test.ts",
   "packages/testkit/src/sim/{together,power}/*.test.ts",
+  "packages/testkit/src/sim/space/last-bytes.test.ts",
+  "packages/server/src/stuck-workers.test.ts",
   "test/crash/{answered,crash,damaged-drives}.test.ts",
   "test/cluster/{synced-writes,power-cut}.test.ts",
+  "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
+  "test/rescue/damaged-state.test.ts",
 ];
 const isSystemTest = (pattern: string): boolean => pattern.startsWith("test/");
 const dataUnitTests = dataTests.filter((pattern) => !isSystemTest(pattern));

@@ -62,7 +62,7 @@ class PowerRun {
     await cluster.start();
     for (let round = random.between(1, 2), isWhole = true; round > 0 && isWhole; round--) {
       await cluster.until(() => site.unwell);
-      const victims = servers.length > 1 && random.chance(0.15) ? [random.pick(servers)] : servers;
+      const victims = site.aim === "one server" ? [random.pick(servers)] : servers;
       const absent = await this.#damage(victims, await this.#writeUntilTheCut(victims));
       await this.#boot(victims.filter((server) => !absent.includes(server)));
       if (absent.length + site.unheard.size > 0) await cluster.sim.run(cluster.sim.nowUs + absenceMs * 1e3);
@@ -119,12 +119,13 @@ class PowerRun {
   async #damage(victims: readonly ServerNode[], holders: ServerNode[]): Promise<ServerNode[]> {
     const { site } = this;
     const { random, driveCount } = site;
-    const absent = victims.length > 1 && random.chance(0.06) ? holders.splice(random.below(holders.length), 1) : [];
+    const absent = site.aim === "absence" ? holders.splice(random.below(holders.length), 1) : [];
     let leftCount = site.drivesThatMayFail - absent.length * driveCount;
     for (const server of random.chance(0.8) ? holders : random.shuffled(holders)) {
       const count = Math.min(leftCount, random.chance(0.85) ? driveCount : 1);
       if (count <= 0) break;
-      const how = random.pick([...damages, "lost", "zeroed"] as const);
+      const aimed = site.wiped.size === 0 ? "flipped" : "lost";
+      const how = site.aim === "found and unnoticed damage" ? aimed : random.pick([...damages, "lost", "zeroed"] as const);
       await site.damage(server, count, how, random.pick([1, 1, 2, 3, 6, 12]));
       this.covered.add(how);
       this.faultCount++;

@@ -18,7 +18,11 @@ import type { Damage } from "./journal-ends.ts";
 /** As long as a server listens to tell the others. */
 const reportUs = 30e6;
 
+/** Three seeds in ten aim at a case that chance rarely brings. */
+const aims = [undefined, "found and unnoticed damage", "one server", "absence"] as const;
+
 export class PowerSite {
+  readonly aim: (typeof aims)[number];
   readonly cluster: SimCluster;
   readonly servers: readonly ServerNode[];
   readonly random: SimRandom;
@@ -34,8 +38,9 @@ export class PowerSite {
 
   constructor(sim: Simulation, rules: MountRules) {
     const random = (this.random = sim.random.fork("power"));
-    const serverCount = random.pick([1, 3, 3, 3, 3, 6, 6]);
-    const driveCount = (this.driveCount = random.pick([1, 1, 2, 2, 3]));
+    const aim = (this.aim = aims[sim.seed % 10]);
+    const serverCount = aim === "found and unnoticed damage" ? 6 : random.pick(aim === undefined ? [1, 3, 3, 3, 6, 6] : [3, 3, 3, 6]);
+    const driveCount = (this.driveCount = aim === "found and unnoticed damage" ? 1 : random.pick([1, 1, 2, 2, 3]));
     const placement = { shardCount: random.between(2, serverCount === 6 ? 7 : 3), isScattered: true };
     const sizes = { compactBytes: random.pick([16 << 10, 1 << 20]), logFileBytes: random.pick([256 << 10, 1 << 20]) };
     const plan = {
