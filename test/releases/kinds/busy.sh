@@ -1,5 +1,5 @@
 # Six servers with three drives each, killed right after a stream and many synced writes. From 0.4.0
-# on, whose journals then have standbys and compressed runs. The stream has large segments.
+# on, whose journals then have standbys and compressed runs.
 use_past_clock
 ends_in_flight=yes
 numbers=(1 2 3 4 5 6)
