@@ -95,7 +95,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
     const codeOf = (name: string, mode: string, mount: object = {}): Promise<status> =>
       publish("/k8s/b", name, {}, { volumeCapability: { mount, accessMode: { mode } } }).then(
         () => status.OK,
-        ({ code }: { code: status }) => code,
+        (reason: unknown) => (reason as { code: status }).code,
       );
     const atSecondPath = allowsMany ? status.OK : status.FAILED_PRECONDITION;
     const racing = await Promise.all([codeOf("one", own), codeOf("two", own)]);

@@ -35,7 +35,10 @@ export class FileCursor {
   async readRest({ encoding, signal, buffer: given }: WriteFileOptions & { readonly buffer?: unknown }): Promise<Buffer | string> {
     checkAborted(signal);
     const sizeBytes = Math.max(0, (await this.#file.attributes()).sizeBytes - this.#position);
-    const buffer = given === undefined ? bufferFor(sizeBytes) : viewOf(typeof given === "function" ? given(sizeBytes) : given);
+    const buffer =
+      given === undefined
+        ? bufferFor(sizeBytes)
+        : viewOf(typeof given === "function" ? (given as (size: number) => unknown)(sizeBytes) : given);
     if (buffer.length < sizeBytes) throw argumentError("ERR_INVALID_ARG_VALUE", "buffer", `${sizeBytes} bytes or longer`, buffer.length);
     const bytes = buffer.subarray(0, await this.read(buffer.subarray(0, sizeBytes), null, signal));
     return encoding ? bytes.toString(encoding) : bytes;

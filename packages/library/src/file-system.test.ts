@@ -160,7 +160,7 @@ test("opendir has the options and the callbacks of node:fs", async () => {
   expect(all.sort()).toEqual(["/top ü", "/top/ü deep", "/top/ü link"]);
   expect(await Array.fromAsync(await fs.opendir("/top", "buffer"))).toMatchObject([{ name: Buffer.from("ü") }]);
   await using directory = await fs.opendir("/top", { encoding: "hex", recursive: true });
-  expect(await promisify(directory.read.bind(directory))()).toMatchObject({ name: "c3bc" });
+  expect(await promisify(directory.read.bind(directory) as unknown as (done: () => void) => void)()).toMatchObject({ name: "c3bc" });
   expect(await directory.read()).toMatchObject({ parentPath: "/top/ü" });
   expect(await codeOf(fs.opendir("/top", { bufferSize: 0 }))).toBe("ERR_OUT_OF_RANGE");
 });

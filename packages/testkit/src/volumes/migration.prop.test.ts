@@ -150,7 +150,8 @@ test.each(seeds)("one side has the right to write, with each answered write and 
     const outage = trial.chance(0.5) ? await trial.loseWrite(from, guest) : null;
     if (trial.chance(0.5)) await trial.verify(target);
 
-    // Mostly the source seems to have left, as in an outage. Otherwise the target waits for the command.
+    // Mostly the source seems to have left, as in an outage. Otherwise the target waits for the
+    // command.
     const claimed = vi.spyOn(to.backend, "isClaimed").mockResolvedValue(trial.chance(0.3) && outage === null);
     trial.callsToLoss = below(trial.random, 25);
     const command = trial.chance(0.7) ? "cancelMigration" : "finishMigration";

@@ -67,21 +67,21 @@ test.each(kinds)("a source that is resumed beside its target keeps the disk: %s"
   const { one, other, source, target, targetName } = await make();
   // No request tells this write of a resumed source from one before the move.
   await put(source, 2);
-  const refused = expect(put(target, 9)).rejects.toThrow("STALE_HANDLE");
+  const refused = put(target, 9).catch(String);
   await untilWaiting(other);
   await expect.poll(async () => [one.tick(), await put(source, 3), (await one.volumes.describe("db")).migration][2]).toBeNull();
   await source.close();
-  await refused;
+  expect(await refused).toContain("STALE_HANDLE");
   await expect(other.open(targetName)).rejects.toThrow("STALE_HANDLE");
   expect((await other.content("db"))[0]).toBe(3);
 });
 
 test("a target that waits for its source can leave", async () => {
   const { one, source, target } = await moving();
-  const refused = expect(put(target, 9)).rejects.toThrow("the connection has ended");
+  const refused = put(target, 9).catch(String);
   await untilWaiting(one);
   target.interrupt();
-  await refused;
+  expect(await refused).toContain("the connection has ended");
   await target.close();
   expect([await get(source), (await one.volumes.describe("db")).migration]).toEqual([1, null]);
 });

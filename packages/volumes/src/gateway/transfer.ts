@@ -106,7 +106,8 @@ function changedSectorsOf(device: number): string {
 export async function importVolume(call: CallVerb, name: string, options: TransferOptions): Promise<VolumeInfo> {
   const { path } = options;
   const { format, "virtual-size": end } = await inspect(options);
-  // The counters of a block device begin anew at each boot, so no later run may go on with its import.
+  // The counters of a block device begin anew at each boot, so no later run may go on with its
+  // import.
   const run = statSync(path).isBlockDevice() ? randomUUID() : "";
   const identify = (): string => {
     const { ino, size, mtimeMs, rdev } = statSync(path);
