@@ -1,7 +1,8 @@
 //! Runs a notification until it has ended, or sleeps on the lock of a page.
 //!
-//! The kernel keeps the last page of a write locked if that page is not valid, and the request does not say so. A notification for
-//! the page tells the two cases apart: it ends, or its thread sleeps on the lock. A thread that only lacks a core counts as neither.
+//! The kernel keeps the last page of a write locked if that page is not valid, and the request does
+//! not say so. A notification for the page tells the two cases apart: it ends, or its thread sleeps
+//! on the lock. A thread that only lacks a core counts as neither.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
