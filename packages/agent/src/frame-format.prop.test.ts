@@ -7,7 +7,7 @@ import { callNames, parseRequest } from "./requests.ts";
 
 const sound = {
   ...Object.fromEntries(["version", "start", "end", "size", "mode"].map((name) => [name, 1])),
-  ...Object.fromEntries(["path", "target", "owner", "name", "flags"].map((name) => [name, "a"])),
+  ...Object.fromEntries(["path", "target", "owner", "name", "flags", "servers"].map((name) => [name, "a"])),
   ...Object.fromEntries(["syncs", "makesParents", "mayExist", "follows"].map((name) => [name, true])),
   kind: "tree",
   settings: {},
