@@ -212,7 +212,6 @@ export class Node {
       figures: this.#log.figures,
       drives: () => this.#parts.drives.list,
       lostMajority: () => this.#lostMajority,
-      obstacle: () => this.#obstacle,
       coordinator: () => this.#serving.current?.admin?.status ?? null,
       sessions: () => this.#serving.current?.engine.sessions ?? null,
     });

@@ -7,7 +7,7 @@
  */
 import type { Reason } from "@cfs/api";
 import type { ServerFacts } from "./cluster-health.ts";
-import { reason } from "./reasons.ts";
+import { outageCodes, reason } from "./reasons.ts";
 import type { ReasonCode } from "./reasons.ts";
 
 export interface CauseFacts {
@@ -96,7 +96,7 @@ class Causes {
     const meant = servers.filter(({ number, domains }) => String(number) === subject || domains?.includes(subject));
     const domain = code === "server-down" ? this.#all("domain-down").find((one) => meant[0]?.domains?.includes(one.subject)) : undefined;
     const dark = meant.some(({ number }) => darkServers.includes(number)) ? this.#first("shards-dark") : undefined;
-    return this.#first("no-majority", "no-coordinator") ?? domain ?? dark;
+    return this.#first(...outageCodes) ?? domain ?? dark;
   }
 
   /** The tier reports only sentences. */
@@ -116,7 +116,7 @@ class Causes {
       ? this.#all("tier").find((one) => /^(the S3 tier does not|no upload)/.test(one.text))
       : undefined;
     const silent = this.#all("drives-silent", "server-silent").find((one) => this.#serverOf(one) === Number(server));
-    const wait = isWaiting ? (this.#first("no-majority", "no-coordinator", "shards-dark") ?? silent) : undefined;
+    const wait = isWaiting ? (this.#first(...outageCodes, "shards-dark") ?? silent) : undefined;
     const absent = isWaiting && code !== undefined ? this.#first("server-down") : undefined;
     const space = code === "NO_SPACE" || name === "journal" ? this.#first("space-full", "reserve-used") : undefined;
     const repair = name === "repairer" ? this.#first("repair-failed") : code === "CORRUPT" ? this.#first("state-damaged") : undefined;
@@ -128,6 +128,8 @@ class Causes {
     switch (one.code) {
       case "server-down":
         return this.#parentOfDown(one) ?? this.#onServerOf(one, "server-silent", "server-loses-packets");
+      case "shards-dark":
+        return this.#first(...outageCodes);
       case "domain-down":
         return this.#parentOfDown(one);
       case "server-behind":

@@ -48,6 +48,9 @@ export type ReasonCode =
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
+/** With one of these, a server that judges by itself says that nobody serves. */
+export const outageCodes: readonly ReasonCode[] = ["voters-wait", "logs-contradict", "no-majority", "no-coordinator"];
+
 interface Story {
   /** The history waits for so long before it believes a change. */
   readonly holdMs: number;

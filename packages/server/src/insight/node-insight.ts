@@ -26,8 +26,6 @@ export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   readonly lostMajority: () => string | null;
-  /** What `lostMajority` means, if a majority runs. */
-  readonly obstacle?: () => Reason | null;
   readonly figures: Port<"figures">;
   readonly loopWatch: Pick<LoopWatch, "onBlocked">;
   /** Null while this node does not serve. */
@@ -115,7 +113,7 @@ export class NodeInsight {
     const lost = lostMajority();
     if (lost === null) return null;
     return {
-      ...(this.#parts.obstacle?.() ?? noMajority(lost)),
+      ...noMajority(lost),
       subject: String(replicas.self),
       text: `server ${replicas.self} cannot serve: ${lost}`,
     };

@@ -3,7 +3,7 @@ import type { Problem, Reason } from "@cfs/api";
 import { problemsOf } from "@cfs/api/problems";
 import { failingCode, keyOf } from "@cfs/notices";
 import type { Finding, Trouble, View } from "@cfs/notices";
-import { kindOf } from "../admin/reasons.ts";
+import { kindOf, outageCodes } from "../admin/reasons.ts";
 import type { ReasonCode, Sight } from "../admin/reasons.ts";
 
 const codes = (...all: readonly ReasonCode[]): readonly string[] => all;
@@ -48,7 +48,7 @@ export function ownView(self: number, reasons: readonly Reason[]): View {
   const findings = problemsOf(reasons)
     .flatMap(findingsOf)
     .map((one) => {
-      if (one.code !== "no-majority" && one.code !== "no-coordinator") return one;
+      if (!codes(...outageCodes).includes(one.code)) return one;
       // Beyond a broken network, the others may well serve.
       return { ...one, ...outage, text: `server ${self} cannot serve: ${one.text.replace(/^no server serves: /, "")}` };
     });
