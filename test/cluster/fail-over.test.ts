@@ -137,7 +137,7 @@ describe.skipIf(reason !== null)("three servers", () => {
       const second = await cluster.serving();
       expect(second).not.toBe(first);
       await cluster.restart(first);
-      await cluster.until((nodes) => nodes.every(({ state }) => state === "NODE_UP"));
+      await cluster.untilOneMayFail();
 
       const follower = cluster.nodes.find((node) => node !== first && node !== second);
       await follower?.end("SIGKILL");

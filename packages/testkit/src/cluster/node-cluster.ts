@@ -14,7 +14,7 @@ import { setTimeout } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { Node } from "@cfs/api";
 import { SteadyClock, systemClock } from "@cfs/core";
-import { UnaryClient } from "@cfs/rpc";
+import { addressOf, UnaryClient } from "@cfs/rpc";
 import { cacheFlagsOf, ClusterMount } from "./cluster.ts";
 import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
@@ -172,6 +172,17 @@ export class NodeCluster implements AsyncDisposable {
       if (isIt(nodes)) return nodes;
       if (performance.now() - begin > startTimeoutMs) throw new Error(`the nodes did not get there: ${JSON.stringify(nodes)}`);
       await setTimeout(askMs);
+    }
+  }
+
+  /** Resolves when the status lets a server fail. One that has just started is still unsure. */
+  async untilOneMayFail(): Promise<void> {
+    for (const begin = performance.now(); ; await setTimeout(askMs)) {
+      const { address } = await this.serving();
+      await using client = await UnaryClient.open({ clock: this.#clock }, addressOf(address), { timeoutMs: startTimeoutMs });
+      const { verdict } = await client.call(adminService.health, {}, { timeoutMs: startTimeoutMs });
+      if ((verdict?.mayFail?.servers ?? 0) > 0) return;
+      if (performance.now() - begin > startTimeoutMs) throw new Error(`no server may fail: ${JSON.stringify(verdict)}`);
     }
   }
 
