@@ -49,7 +49,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "cluster othersExpectNobody": 4,
   "cluster packReleasedMemory": 3,
   "cluster sweepOwnShardsOnly": 3,
-  "cluster trustParity": 127,
+  "cluster trustParity": 133,
   "dark abortForDarkHome": 10,
   "dark tableOfEarlierTerm": 4,
   "failover forgetStrangers": 3,
