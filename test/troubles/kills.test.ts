@@ -62,6 +62,11 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
   const early = site.fullFollowers.slice(0, 3);
   await kill(site.servers);
   await Promise.all(early.map((server) => server.start()));
+  // With so few drives, they would wait five minutes for the others.
+  for (const { number } of site.servers.filter(({ isRunning }) => !isRunning)) {
+    const giveUp = (): Promise<unknown> => (early[0] as Server).cfs("admin", "node", "fail", String(number));
+    await expect.poll(giveUp, { timeout: 90_000 }).toMatchObject({ node: number });
+  }
   await site.settled();
   await restart(site);
   await load.goesOn();
