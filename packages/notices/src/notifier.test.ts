@@ -82,6 +82,14 @@ test("a new cause each minute is collected, none is lost, and a critical one doe
   expect(await bed.see(60, ...faults, fault("x", { level: "critical" }))).toEqual(["critical: x"]);
 });
 
+test("an urgent warning is not collected either", async () => {
+  const bed = await Bed.with();
+  const faults = Array.from({ length: 7 }, (_, at) => fault(`f${at}`));
+  for (let count = 1; count <= faults.length; count++) await bed.see(60, ...faults.slice(0, count));
+  expect(await bed.see(60, ...faults)).toEqual([]);
+  expect(await bed.see(60, ...faults, fault("x", { isUrgent: true }))).toHaveLength(1);
+});
+
 test("300 causes at once leave a place for a critical one", async () => {
   const bed = await Bed.with();
   const faults = Array.from({ length: 300 }, (_, at) => fault(`f${at}`));

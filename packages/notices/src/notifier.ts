@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CfsError, isDefect, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { isBlank } from "./blank-targets.ts";
-import { emptyBook, liveTargets, mergeBooks, nextStamp, openTroubles, withRows } from "./book.ts";
+import { emptyBook, keyOf, liveTargets, mergeBooks, nextStamp, openTroubles, withRows } from "./book.ts";
 import type { Book, Kind, Route, Target, Trouble } from "./book.ts";
 import { failure } from "./failure.ts";
 import { messageOf, testMessage } from "./message.ts";
@@ -189,11 +189,12 @@ export class Notifier {
     this.#lookedMs = nowMs;
     if (troubles.length > 0) this.#book = withRows(this.#book, { troubles });
     for (const id of this.#paces.keys()) if (!targets.some((target) => target.id === id)) this.#paces.delete(id);
+    const urgentKeys = new Set(view.findings.filter(({ isUrgent }) => isUrgent === true).map(keyOf));
     for (const target of targets.filter(({ id }) => !this.#running.has(id))) {
       const pace = this.#paces.get(target.id) ?? new Pace();
       this.#paces.set(target.id, pace);
       const news = this.#newsFor(target).filter((one) => !this.#watch.isFading(one));
-      const isUrgent = news.some(({ level, end }) => level === "critical" && end === null);
+      const isUrgent = news.some(({ key, level, end }) => (level === "critical" || urgentKeys.has(key)) && end === null);
       const isDue = target.kind === "heartbeat" ? view.isServing && pace.mayBeat(nowMs) : news.length > 0 && pace.maySend(nowMs, isUrgent);
       if (!isDue) continue;
       const delivery = target.kind === "heartbeat" ? this.#beat(target, pace) : this.#deliver(target, pace, news, view.isWell);

@@ -14,6 +14,8 @@ export interface Finding extends Account {
   readonly covers?: readonly string[];
   /** It often passes by itself, so it must last longer. */
   readonly isPassing?: boolean;
+  /** It has lasted for minutes when it is found, so the guard against floods hardly delays it. */
+  readonly isUrgent?: boolean;
   /** The codes of the troubles that leave it behind, as a replaced drive leaves a rebuild. */
   readonly follows?: readonly string[];
 }

@@ -23,7 +23,9 @@ function findingsOf({ level, head, consequences }: Problem): Finding[] {
   const isDrive = command.startsWith("cfs admin drive replace ");
   const page = isDrive ? `servers?drive=${encodeURIComponent(subject)}` : code === failingCode ? "events" : "";
   const relations = { covers: consequences.map(keyOf), isPassing: passing.includes(code), follows: aftermath.includes(code) ? losses : [] };
-  return [{ code, subject, level, text, consequences: lines, advice, command, manual, page, ...relations }];
+  return [
+    { code, subject, level, text, consequences: lines, advice, command, manual, page, isUrgent: code === "worker-stuck", ...relations },
+  ];
 }
 
 /** For the coordinator. */
