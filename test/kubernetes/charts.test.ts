@@ -196,6 +196,12 @@ test("the node gets a cache in a directory of its host", async () => {
   expect(volumes).toContainEqual({ name: "cache", hostPath: { path: "/nvme/cfs", type: "DirectoryOrCreate" } });
 });
 
+test.for([true, false, undefined])("that cache has passthrough only if asked, with %s", async (passthrough) => {
+  const all = await render("cfs-csi", { ...outside, node: { cache: { hostPath: "/nvme/cfs", passthrough } } });
+  const node = containersOf(all).find(({ args }) => args?.[1] === "node");
+  expect(node?.args?.includes("--cache-passthrough")).toBe(passthrough === true);
+});
+
 test.for([true, false, null, undefined])("servers hold an upgrade only if asked, with holdUpgrade %s", async (holdUpgrade) => {
   const sets = (await render("cfs", { servers: { holdUpgrade } })).filter(({ kind }) => kind === "StatefulSet");
   const found = containersOf(sets)[0]?.env?.filter(({ name }) => name === "CFS_HOLD_UPGRADE");

@@ -47,7 +47,8 @@ node:
   tolerations: [{ operator: Exists }]
   # A cache of file data in this directory of each node, such as /nvme/cfs. Empty: none.
   # The mount of a node keeps the cache with which it began, until the node is drained.
-  cache: { hostPath: "", size: 100Gi }
+  # With passthrough, the kernel reads large files from the cache, and verifies no checksum.
+  cache: { hostPath: "", size: 100Gi, passthrough: false }
 
 keeper:
   # A keeper that is told to stop leaves as soon as no mount needs it. After this time it is killed.

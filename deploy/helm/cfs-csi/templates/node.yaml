@@ -42,6 +42,9 @@ spec:
             {{- with $cache.size }}
             - --cache-size={{ . }}
             {{- end }}
+            {{- if $cache.passthrough }}
+            - --cache-passthrough
+            {{- end }}
             {{- end }}
           env:
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
