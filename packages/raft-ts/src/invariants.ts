@@ -6,7 +6,7 @@
  */
 import { assert } from "@cfs/core";
 import type { Core } from "./core.ts";
-import { nobody } from "./entry.ts";
+import { type NodeId, nobody } from "./entry.ts";
 import type { Ready } from "./ready.ts";
 
 export function assertState(core: Core): void {
@@ -45,6 +45,22 @@ function assertLeader(core: Core): void {
     assert((follower.state === "snapshot") === (follower.stream !== null), "a stream belongs to a snapshot");
   }
   for (const read of reads) assert(read.round === null || read.round <= round, "a read waits for a round that has begun");
+}
+
+/**
+ * Leader: `index` is about to be committed. This counts again without rules.ts and quorum.ts, so
+ * that one mistake cannot acknowledge a write.
+ */
+export function assertOnMajority(core: Core, index: number): void {
+  const { voters, votersOutgoing } = core.configuration;
+  const isOnOutgoing = votersOutgoing.length === 0 || isOnMost(core, votersOutgoing, index);
+  assert(isOnMost(core, voters, index) && isOnOutgoing, "what is committed is durable on a majority");
+}
+
+function isOnMost({ id, log, progress }: Core, voters: readonly NodeId[], index: number): boolean {
+  let holderCount = 0;
+  for (const node of voters) if ((node === id ? log.stableIndex : (progress.get(node)?.match ?? 0)) >= index) holderCount++;
+  return 2 * holderCount > voters.length;
 }
 
 /** `firstFresh`: the first index that the host was not given before. */

@@ -14,6 +14,7 @@ import { encodeConfiguration } from "./configuration-format.ts";
 import { appendContradicts, halt } from "./contradiction.ts";
 import type { Core } from "./core.ts";
 import { type Entry, entryBytes, entryKinds, type NodeId, nobody } from "./entry.ts";
+import { assertOnMajority } from "./invariants.ts";
 import type { AppendMessage, AppendReplyMessage, HeartbeatMessage } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { readsAfterCommit } from "./read.ts";
@@ -192,6 +193,7 @@ function commitHeld(core: Core): void {
     gateIndex: core.gateIndex,
   });
   if (commit <= log.commit) return;
+  assertOnMajority(core, commit);
   if (core.unsure.size > 0) noteWaived(core, held);
   log.commitTo(commit);
   core.areAppendsDue = true;

@@ -11,6 +11,7 @@
  * are facts about an entry (not an index) that stay true whoever leads. So a follower keeps the second only for entries that are known to be
  * those of the leader that said it, and forgets it with the entry. Messages that must wait are late for Raft, which takes them for delayed.
  */
+import { assert } from "@cfs/core";
 import type { AppendMessage, Entry, Message } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 import { hasPayload, payloadOf } from "./envelope-format.ts";
@@ -323,6 +324,9 @@ export class PayloadDesk {
     const others = this.#voters.filter((voter) => voter !== this.#parts.self).map((voter) => this.#heldByOthers.get(voter) ?? 0);
     const gate = this.#parts.rules.gateIndex([own, ...others]);
     if (gate <= this.#gate) return;
+    let lackingCount = Number(this.#held < gate);
+    for (const held of others) if (held < gate) lackingCount++;
+    assert(2 * lackingCount <= others.length + 1, "each majority has a durable copy of what passes the gate");
     this.#gate = gate;
     this.#isSpreading = false;
     this.#forget();
@@ -351,8 +355,11 @@ export class PayloadDesk {
 
   /** This log matches the leader's up to `match`, durably. Returns how far it has payloads of that. */
   #accepted(term: number, match: number): number {
+    const { hardState, lastIndex } = this.#parts.entries;
+    // The leader of a later term may have cut the log since.
+    assert(match <= lastIndex || hardState.term > term, "a follower acknowledges only what is durable");
     const told = this.#told;
-    if (told.term !== term || this.#parts.entries.hardState.term !== term) return 0;
+    if (told.term !== term || hardState.term !== term) return 0;
     told.match = Math.max(told.match, match);
     this.#passed = Math.max(this.#passed, Math.min(told.gate, told.match));
     this.#count();
