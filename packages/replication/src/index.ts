@@ -36,3 +36,4 @@ export { ProposalBarrier } from "./proposal-barrier.ts";
 export { decodeWrites } from "./state-batch-format.ts";
 export type { StateBatch } from "./state-batch-format.ts";
 export { Chains } from "./chains.ts";
+export { isSharingVote } from "./standings.ts";

@@ -83,6 +83,7 @@ export class MultiRaft<Result> {
       log: parts.log,
       clock: parts.clock,
       outbox: this.#outbox,
+      standings: this.standings,
       traces: this.#traces,
       schedule: parts.schedule ?? queueMicrotask,
       scheduleNow: parts.scheduleNow ?? parts.schedule ?? queueMicrotask,

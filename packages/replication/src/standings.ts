@@ -2,12 +2,18 @@
  * What all groups of a node share about memory that may be lost (unsure.ts of raft-ts): whether the
  * own replicas begin unsure, and which replicas nobody waits for.
  */
-import type { Contradiction, Message, Raft, Ready } from "raft-ts";
+import { decodeConfiguration, entryKinds } from "raft-ts";
+import type { Configuration, Contradiction, Entry, Message, Raft, Ready } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
 
 interface Member {
   readonly group: GroupId;
   readonly raft: Raft;
+}
+
+/** The only voter is giving votes to others. Until that is committed, they decide nothing alone. */
+export function isSharingVote({ votersOutgoing }: Configuration, self: number): boolean {
+  return votersOutgoing.length === 1 && votersOutgoing[0] === self;
 }
 
 export class Standings {
@@ -22,6 +28,8 @@ export class Standings {
   /** A group that this node leads has committed without these failed voters. */
   onWaived: (group: GroupId, voters: readonly number[]) => void = () => undefined;
   onHalted: (group: GroupId, contradiction: Contradiction) => void = () => undefined;
+  /** Notes outside of the log how far the log is. Null on a node that trusts its log. */
+  keepMark: (() => Promise<void>) | null = null;
 
   /** `forEach` changes all open replicas, and gives them a turn if they need one. */
   constructor(forEach: (act: (raft: Raft) => void) => void) {
@@ -70,6 +78,15 @@ export class Standings {
     const contradiction = raft.status().contradiction as Contradiction;
     this.#halted.set(group, contradiction);
     this.onHalted(group, contradiction);
+  }
+
+  /**
+   * An unsure voter waits for all others, but not if it has forgotten that there are any. So the
+   * entry that gives them votes counts as durable only with a mark.
+   */
+  needsMark(self: number, entries: readonly Entry[]): boolean {
+    if (this.keepMark === null) return false;
+    return entries.some(({ kind, data }) => kind === entryKinds.configuration && isSharingVote(decodeConfiguration(data), self));
   }
 
   began({ group }: Member, { waived }: Ready): void {

@@ -14,11 +14,13 @@ import type { GroupLog, GroupUpdate } from "./group-log.ts";
 import type { GroupReplica, Work } from "./group-replica.ts";
 import type { Outbox } from "./outbox.ts";
 import type { PeerId } from "./peers.ts";
+import type { Standings } from "./standings.ts";
 
 export interface TurnParts<Result> {
   readonly log: GroupLog;
   readonly clock: Clock;
   readonly outbox: Outbox;
+  readonly standings: Pick<Standings, "keepMark" | "needsMark">;
   readonly traces: Pick<EntryTraces, "writing">;
   /** Runs a turn soon, once. */
   readonly schedule: (run: () => void) => void;
@@ -195,6 +197,8 @@ export class Turns<Result> {
     await (tracing.tracer === null ? this.#store(updates) : this.#parts.traces.writing(updates, this.#store.bind(this, updates)));
     this.writes.endedCount++;
     this.#parts.onWritten(updates.length, this.#parts.clock.monotonicMs() - beginMs);
+    const { standings } = this.#parts;
+    if (works.some(({ replica, update }) => standings.needsMark(replica.self, update.entries))) await standings.keepMark?.();
     // Also when it was stopped meanwhile: who waits for what is durable now hears of it. After a
     // failure nobody does.
     this.#complete(works);

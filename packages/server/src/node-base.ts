@@ -95,7 +95,7 @@ export async function openNodeBase(
     onFailed,
   );
   stack.defer(() => replicas.close());
-  await doubtOwnLog(replicas, log.log.copiesAtStart);
+  await doubtOwnLog(replicas, log.log.copiesAtStart, marks);
   await loadTierEarly(parts, replicas.machine(firstGroup).state);
   const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own }, onFailed);
   stack.defer(() => upkeep.close());

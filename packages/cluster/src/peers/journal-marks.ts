@@ -10,6 +10,7 @@
  *     "j" number   the last one of another node
  *     "jaccepted"  that of this node when an operator last accepted its drives
  *     "jmissed"    the one that has shown these drives to be old
+ *     "jown"       that of this node when it was the only voter, and gave votes to others
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
@@ -36,6 +37,7 @@ export interface JournalMarksOptions {
 
 const acceptedKey = "jaccepted";
 const missedKey = "jmissed";
+const ownKey = "jown";
 
 function startedBehind(mark: JournalMark, known: JournalMark): boolean {
   if (mark.nodeId !== known.nodeId || mark.incarnation === known.incarnation) return false;
@@ -47,13 +49,11 @@ function stored({ store }: JournalMarksParts, key: string): JournalMark | null {
   return bytes && decodeMark(bytes);
 }
 
-function oldDrivesError(): CfsError {
+function oldDrivesError(proof = "another server has seen their journal further on"): CfsError {
   const next =
     "start this server with its current drives; if they are lost and the cluster works without it, join with empty drives; " +
     'else see "Old copies of drives" in docs/operating/servers.md';
-  return new CfsError("CORRUPT", "these drives are an old copy, or have lost writes: another server has seen their journal further on", {
-    details: { next },
-  });
+  return new CfsError("CORRUPT", `these drives are an old copy, or have lost writes: ${proof}`, { details: { next } });
 }
 
 export class JournalMarks {
@@ -76,6 +76,8 @@ export class JournalMarks {
     const generation = acceptsOldDrives ? Math.max(before, missed?.generation ?? 0, clock.wallTime().sec) + 1 : before;
     const incarnation = Buffer.from(random.bytes(new Uint8Array(8))).toString("hex");
     const start = { nodeId, incarnation, generation, startIndex: log.durableIndex, index: log.durableIndex };
+    const own = stored(parts, ownKey);
+    if (own !== null && startedBehind(start, own)) throw oldDrivesError("their journal lacks that other servers have got votes");
     if (acceptsOldDrives) {
       logger.warn("this start accepts drives that may be an old copy; leave out --accept-old-drives the next time");
       store.write([
@@ -89,6 +91,13 @@ export class JournalMarks {
 
   get index(): number {
     return this.#parts.log.durableIndex;
+  }
+
+  /** No later start gets behind the present end of the journal, even if it meets no other node. */
+  keepOwn(): Promise<void> {
+    const { store } = this.#parts;
+    store.write([{ key: ownKey, value: encodeMark({ ...this.#start, index: this.index }) }]);
+    return store.flush({ sync: true });
   }
 
   frameFor(peer: PeerId): Uint8Array {

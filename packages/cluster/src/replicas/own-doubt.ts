@@ -4,7 +4,9 @@
  */
 import { firstGroup, treeTableOf } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
+import { isSharingVote } from "@cfs/replication";
 import { autoCode } from "@cfs/storage";
+import type { JournalMarks } from "../peers/journal-marks.ts";
 
 const usualParity = 2;
 
@@ -13,12 +15,21 @@ export function mayHaveForgotten(copyCount: number, parities: readonly number[] 
 }
 
 /** Call it before the node hears another one. */
-export async function doubtOwnLog(replicas: Pick<Replicas, "driver" | "machine" | "map">, copyCount: number): Promise<void> {
+export async function doubtOwnLog(
+  replicas: Pick<Replicas, "driver" | "groups" | "machine" | "map" | "self">,
+  copyCount: number,
+  marks: Pick<JournalMarks, "keepOwn">,
+): Promise<void> {
   const { nodes = [], isAuto = false } = replicas.map ?? {};
   const { state } = replicas.machine(firstGroup);
   const trees = nodes.length < 2 || state.trees.number === 0 ? [] : [...(await treeTableOf(state)).values()];
   const settings = [...trees.flatMap(({ storage }) => storage?.redundancy ?? []), ...(isAuto ? (["auto"] as const) : [])];
   const nodeCount = nodes.filter((node) => node.state !== "removed").length;
   const parities = settings.map((setting) => (setting === "auto" ? autoCode(nodeCount) : setting)?.m ?? 0);
-  if (mayHaveForgotten(copyCount, [...new Set(parities)])) replicas.driver.standings.doubt();
+  if (!mayHaveForgotten(copyCount, [...new Set(parities)])) return;
+  const { driver, groups, self } = replicas;
+  driver.standings.doubt();
+  driver.standings.keepMark = () => marks.keepOwn();
+  // The last process may have ended between that entry and its mark.
+  if (groups.some((group) => isSharingVote(driver.status(group).configuration, self))) await marks.keepOwn();
 }

@@ -2,7 +2,7 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
-import type { Neighbours } from "@cfs/cluster";
+import type { JournalMarks, Neighbours } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
 import type { Holders, Replicas, ReplicasParts, SegmentWork, Shards } from "@cfs/engine";
 import type { OpenEngine } from "@cfs/engine/testing";
@@ -30,7 +30,7 @@ export interface MountRules {
   readonly driver: DriverRules | null;
   readonly makeRaft?: ReplicasParts["makeRaft"];
   /** Decides at each start whether a server is unsure. Default: it never is. */
-  readonly doubt?: (replicas: Replicas, copyCount: number) => Promise<void>;
+  readonly doubt?: (replicas: Replicas, copyCount: number, marks: JournalMarks) => Promise<void>;
   /** Those of each life of a server. */
   readonly neighbours?: (neighbours: Neighbours) => void;
   /** The state machine of each replica. */

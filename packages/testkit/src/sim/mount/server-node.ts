@@ -201,7 +201,7 @@ export class ServerNode {
       { self, shardCount: plan.placement.shardCount, caches: { ...caches, runsMax: plan.runsMax }, compactBytes: plan.compactBytes },
       onFailed,
     );
-    if (rules.doubt !== undefined) await rules.doubt(replicas, groupLog.copiesAtStart);
+    if (rules.doubt !== undefined) await rules.doubt(replicas, groupLog.copiesAtStart, marks);
     [this.replicas, this.#own] = [replicas, own];
     const parts: NodeParts = {
       budget: smallBudget,

@@ -26,7 +26,7 @@ const inRaft = (bug: string): Partial<MountRules> => ({
 const planted: Readonly<Record<string, Partial<MountRules>>> = {
   /** As up to 0.4.0. */
   neverUnsure: { doubt: () => Promise.resolve() },
-  onlyALoneCopyIsUnsure: { doubt: (replicas, copyCount) => doubtOwnLog(replicas, copyCount === 1 ? 1 : 3) },
+  onlyALoneCopyIsUnsure: { doubt: (replicas, copyCount, marks) => doubtOwnLog(replicas, copyCount === 1 ? 1 : 3, marks) },
   anyMajorityAfterAFailure: inRaft("anyMajorityAfterAFailure"),
   keepTheMatchOfWhoForgot: inRaft("keepTheMatchOfWhoForgot"),
   /** A server that is away counts as failed after three seconds. */

@@ -1,11 +1,15 @@
 /** What the coordinator and the leaders do about unsure voters, on whole simulated servers. */
 import { absenceMs, doubtOwnLog } from "@cfs/cluster";
+import type { GroupStatus } from "@cfs/replication";
+import type { Io } from "@cfs/storage";
 import { expect, test } from "vitest";
+import { SimProcess } from "../engine/sim-process.ts";
 import { Simulation } from "../engine/simulation.ts";
 import { drawMountPlan } from "../mount/mount-plan.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
 import { PathShell } from "../mount/path-shell.ts";
 import { SimCluster } from "../mount/sim-cluster.ts";
+import { JournalEnds } from "./journal-ends.ts";
 
 async function started(serverCount: number, shardCount: number) {
   const sim = new Simulation({ seed: 1 });
@@ -67,4 +71,61 @@ test("a shard whose logs contradict each other is dark, and the others work", as
   for (const server of cluster.servers.list) server.crash("kill");
   await cluster.start();
   expect(overviewOf(cluster).dark.shards).toEqual([]);
+});
+
+/** Three new servers, up to the event in which the first one knows enough. */
+async function founding(isReached: (status: GroupStatus) => boolean) {
+  const [sim, ends] = [new Simulation({ seed: 1 }), new JournalEnds()];
+  const plan = { ...drawMountPlan(sim.random), serverCount: 3, placement: { shardCount: 1, isScattered: false }, logFileBytes: 1 << 20 };
+  const filterIo = (io: Io, id: string) => (Number(id) === 1 ? ends.watch(io) : io);
+  const cluster = new SimCluster({ sim, plan, rules: { ...standardMountRules, doubt: doubtOwnLog }, filterIo });
+  const [first] = cluster.servers.list;
+  const runUntil = (isIt: typeof isReached) =>
+    sim.run(sim.nowUs + 60e6, () => first.serving !== null && isIt(first.replicas.driver.status(1)));
+  const cutPower = async (lostCount: number) => {
+    first.store.loseUnflushed();
+    for (const server of cluster.servers.list) server.crash("power");
+    const surgeon = new SimProcess(0, sim.queue, sim.random.fork("surgeon"));
+    surgeon.start();
+    await pass(cluster, 10);
+    await cluster.finish("the damage waits", ends.damage(first.disk.mount(surgeon), ends.drives[0], "lost", lostCount, sim.random));
+  };
+  for (const server of cluster.servers.list) server.start();
+  await runUntil(isReached);
+  return { cluster, first, runUntil, cutPower };
+}
+
+const hasThreeVoters = ({ configuration: { voters, votersOutgoing }, isConfigurationCommitted }: GroupStatus) =>
+  voters.length === 3 && votersOutgoing.length === 0 && isConfigurationCommitted;
+
+async function startAlone({ cluster, first }: Awaited<ReturnType<typeof founding>>) {
+  let refusal = "";
+  first.onFailedStart = (reason) => void (refusal = String(reason));
+  first.start();
+  await pass(cluster, 10_000);
+  return { refusal, isServing: first.service !== null };
+}
+
+test.each([
+  [1, /^$/],
+  [2, /have got votes/],
+  [3, /have got votes/],
+])("a first server that loses %i writes after it has given votes away does not serve alone", async (lostCount, refusal) => {
+  const site = await founding(hasThreeVoters);
+  await site.cutPower(lostCount);
+  expect(await startAlone(site)).toEqual({ refusal: expect.stringMatching(refusal), isServing: false });
+});
+
+test("that also holds if it was killed before it had noted the votes", async () => {
+  const site = await founding(({ configuration }) => configuration.votersOutgoing.length === 1);
+  const { first } = site;
+  let isNoted = false;
+  first.store.onCall = (batch) => void (isNoted ||= batch?.[0].key === "jown");
+  await site.runUntil(() => isNoted);
+  first.store.loseUnflushed();
+  first.crash("kill");
+  first.start();
+  await site.runUntil(hasThreeVoters);
+  await site.cutPower(5);
+  expect(await startAlone(site)).toEqual({ refusal: expect.stringContaining("have got votes"), isServing: false });
 });
