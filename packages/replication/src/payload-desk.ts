@@ -17,7 +17,7 @@ import type { DriverRules } from "./driver-rules.ts";
 import { hasPayload, payloadOf } from "./envelope-format.ts";
 import type { GroupEntries } from "./group-entries.ts";
 import type { GroupId, Payload } from "./group-log.ts";
-import { payloadCopies } from "./payload-replicas.ts";
+import { assertInEachMajority, payloadCopies } from "./payload-replicas.ts";
 import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
 import { bytesUpTo } from "./skipped-entries.ts";
@@ -324,9 +324,7 @@ export class PayloadDesk {
     const others = this.#voters.filter((voter) => voter !== this.#parts.self).map((voter) => this.#heldByOthers.get(voter) ?? 0);
     const gate = this.#parts.rules.gateIndex([own, ...others]);
     if (gate <= this.#gate) return;
-    let lackingCount = Number(this.#held < gate);
-    for (const held of others) if (held < gate) lackingCount++;
-    assert(2 * lackingCount <= others.length + 1, "each majority has a durable copy of what passes the gate");
+    assertInEachMajority(gate, this.#held, others);
     this.#gate = gate;
     this.#isSpreading = false;
     this.#forget();
@@ -355,10 +353,8 @@ export class PayloadDesk {
 
   /** This log matches the leader's up to `match`, durably. Returns how far it has payloads of that. */
   #accepted(term: number, match: number): number {
-    const { hardState, lastIndex } = this.#parts.entries;
-    // The leader of a later term may have cut the log since.
-    assert(match <= lastIndex || hardState.term > term, "a follower acknowledges only what is durable");
-    const told = this.#told;
+    const [told, { hardState, lastIndex }] = [this.#told, this.#parts.entries];
+    assert(match <= lastIndex || hardState.term > term, "what a follower acknowledges is durable, unless a later leader has cut it");
     if (told.term !== term || hardState.term !== term) return 0;
     told.match = Math.max(told.match, match);
     this.#passed = Math.max(this.#passed, Math.min(told.gate, told.match));

@@ -4,6 +4,7 @@
  * All groups of a node share one choice. So one group finds a slow node, and the others avoid it
  * without a wait of their own.
  */
+import { assert } from "@cfs/core";
 import type { PeerId } from "./peers.ts";
 
 /**
@@ -12,6 +13,13 @@ import type { PeerId } from "./peers.ts";
  */
 export function payloadCopies(voterCount: number): number {
   return Math.min(voterCount, Math.max(2, Math.ceil(voterCount / 2)));
+}
+
+/** Counts again, without the rule that has opened the gate. The numbers are the `held` of voters. */
+export function assertInEachMajority(gateIndex: number, own: number, others: readonly number[]): void {
+  let lackingCount = Number(own < gateIndex);
+  for (const held of others) if (held < gateIndex) lackingCount++;
+  assert(2 * lackingCount <= others.length + 1, "each majority has a durable copy of what passes the gate");
 }
 
 export class PeerRanks {
