@@ -99,21 +99,21 @@ const hasThreeVoters = ({ configuration: { voters, votersOutgoing }, isConfigura
   voters.length === 3 && votersOutgoing.length === 0 && isConfigurationCommitted;
 
 async function startAlone({ cluster, first }: Awaited<ReturnType<typeof founding>>) {
-  let refusal = "";
+  let refusal = "waits";
   first.onFailedStart = (reason) => void (refusal = String(reason));
   first.start();
   await pass(cluster, 10_000);
-  return { refusal, isServing: first.service !== null };
+  return first.service === null ? refusal : "serves";
 }
 
 test.each([
-  [1, /^$/],
-  [2, /have got votes/],
-  [3, /have got votes/],
+  [1, "waits"],
+  [2, "have got votes"],
+  [3, "have got votes"],
 ])("a first server that loses %i writes after it has given votes away does not serve alone", async (lostCount, refusal) => {
   const site = await founding(hasThreeVoters);
   await site.cutPower(lostCount);
-  expect(await startAlone(site)).toEqual({ refusal: expect.stringMatching(refusal), isServing: false });
+  expect(await startAlone(site)).toMatch(refusal);
 });
 
 test("that also holds if it was killed before it had noted the votes", async () => {
@@ -127,5 +127,5 @@ test("that also holds if it was killed before it had noted the votes", async () 
   first.start();
   await site.runUntil(hasThreeVoters);
   await site.cutPower(5);
-  expect(await startAlone(site)).toEqual({ refusal: expect.stringContaining("have got votes"), isServing: false });
+  expect(await startAlone(site)).toContain("have got votes");
 });
