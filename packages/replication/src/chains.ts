@@ -6,6 +6,7 @@ import type { ClientId } from "@cfs/core";
 import {
   chainCountMax,
   chainedTransactionsMax,
+  confirmEntries,
   CopiedRecords,
   mixedSource,
   namedRecords,
@@ -57,7 +58,7 @@ export class Chains {
     return Math.min(this.#countsMax.get(clientId) ?? chainCountMax, Math.floor(room / 2));
   }
 
-  /** Changes and locks nothing. All earlier commands of the client are applied. */
+  /** Locks nothing. All earlier commands of the client are applied. */
   async plan(clientId: ClientId, commands: readonly ClientCommand[]): Promise<ChainPlan["steps"]> {
     const [{ shard }, place, copies] = [this.#parts, this.#parts.place(), new CopiedRecords()];
     const request = { shard: place.shard, shardCount: place.shardCount, clientId, commands, countMax: this.countMax(clientId) };
@@ -69,8 +70,12 @@ export class Chains {
       const locked = new Set(state.transactions().prepared.flatMap(({ locks }) => locks.map(({ ino }) => ino)));
       const present = mixedSource(state, (ino) => shardOf(ino, place.shardCount) === place.shard && !locked.has(ino), copies);
       const plan = planChain(request, present);
-      if (plan.missing.length === 0 || !hasAll || round === roundsMax) return plan.steps;
       ({ missing } = plan);
+      if (missing.length > 0 && hasAll && round < roundsMax) continue;
+      // A count that this raises makes its command fail, as any change after the plan does.
+      const looks = plan.removed.flatMap((ino) => confirmEntries(shard, ino) ?? []);
+      if (looks.length > 0) await Promise.all(looks);
+      return plan.steps;
     }
   }
 

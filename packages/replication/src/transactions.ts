@@ -269,19 +269,18 @@ export class Transactions implements ShardAccess {
   }
 
   async read(wanted: Missing): Promise<RecordCopy> {
-    const confirming = this.#confirmEmpty(wanted);
-    if (confirming !== null) await confirming;
-    for (
-      let unlocked = this.#shard.whenUnlocked(ownerOf(wanted));
-      unlocked !== null;
-      unlocked = this.#shard.whenUnlocked(ownerOf(wanted))
-    ) {
-      this.#shard.mustNotBeStranded(ownerOf(wanted));
-      this.#settleLater();
-      await unlocked;
+    for (;;) {
+      const unlocked = this.#shard.whenUnlocked(ownerOf(wanted));
+      if (unlocked !== null) {
+        this.#shard.mustNotBeStranded(ownerOf(wanted));
+        this.#settleLater();
+      }
+      // The transaction that has the lock may take the last counted entry.
+      const wait = unlocked ?? this.#confirmEmpty(wanted);
+      if (wait === null) return copyRecord(this.#shard.state, wanted);
+      await wait;
       this.#mustBeOpen();
     }
-    return copyRecord(this.#shard.state, wanted);
   }
 
   readAll(wanted: readonly Missing[]): Promise<readonly RecordCopy[]> {

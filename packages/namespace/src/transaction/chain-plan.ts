@@ -9,6 +9,7 @@ import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { applyCommand } from "../apply.ts";
 import type { ClientCommand } from "../commands.ts";
 import { encodeCommands } from "../format/command-format.ts";
+import { witnessedEntriesMax } from "../names/entry-witness.ts";
 import { nameError } from "../names/names.ts";
 import { shardOf } from "../names/placement.ts";
 import { NotCached } from "../state/state.ts";
@@ -43,6 +44,8 @@ export interface ChainPlan {
   readonly steps: readonly (PlannedTransaction | null)[];
   /** With these records the plan may get longer. */
   readonly missing: readonly Missing[];
+  /** The steps remove these directories of the home shard, so their counts need a look first. */
+  readonly removed: readonly InodeNumber[];
 }
 
 /** The records that commands name. To read them first saves most rounds. */
@@ -65,19 +68,49 @@ export function planChain({ shard, shardCount, clientId, commands, countMax }: C
   const steps: (PlannedTransaction | null)[] = [];
   const missing: Missing[] = [];
   const entryBytes = new Map<number, number>();
+  const removals = new Removals((ino) => shardOf(ino, shardCount) === shard);
   let count = 0;
   for (const command of commands) {
     if (count + missing.length >= countMax || !forecast.isCertain || goesAlone(command, shardCount)) break;
     const scratch = tryCommand(forecast, command, clientId);
     if (scratch instanceof NotCached) missing.push(scratch.missing);
     if (missing.length > 0) continue;
-    if (scratch === "fails") break;
+    if (scratch === "fails" || (scratch instanceof ScratchState && !removals.admit(scratch))) break;
     const step = scratch instanceof ScratchState ? stepOf(command, scratch, participantsOf(scratch, shard, shardCount)) : null;
     if (step !== null && !fits(step, entryBytes)) break;
     if (step !== null) count++;
     steps.push(step);
   }
-  return { steps, missing: distinct(missing) };
+  return { steps, missing: distinct(missing), removed: removals.own };
+}
+
+/**
+ * A directory may go only if its entry count was checked before the chain (entry-witness.ts).
+ * Another shard does that when it is asked for a directory that counts as empty.
+ */
+class Removals {
+  readonly own: InodeNumber[] = [];
+  readonly #isOwn: (ino: InodeNumber) => boolean;
+  /** Before the chain. */
+  readonly #entryCounts = new Map<InodeNumber, number>();
+
+  constructor(isOwn: (ino: InodeNumber) => boolean) {
+    this.#isOwn = isOwn;
+  }
+
+  /** False if the command must wait for the next chain. */
+  admit(scratch: ScratchState): boolean {
+    for (const copy of scratch.reads) {
+      if (copy.kind !== "inode" || copy.inode?.kind !== "directory") continue;
+      const { ino } = copy;
+      const entryCount = this.#entryCounts.get(ino) ?? copy.inode.entryCount;
+      this.#entryCounts.set(ino, entryCount);
+      if ((scratch.inode(ino)?.nlink ?? 0) > 0) continue;
+      if (entryCount > (this.#isOwn(ino) ? witnessedEntriesMax : 0)) return false;
+      if (this.#isOwn(ino)) this.own.push(ino);
+    }
+    return true;
+  }
 }
 
 function goesAlone(command: ClientCommand, shardCount: number): boolean {

@@ -268,7 +268,7 @@ export class CommandQueue {
    */
   #whenAdmitted(item: Item): Promise<void> | null {
     const { space } = this.#parts;
-    // The commands of a chain must not wait for each other.
+    // The plan of a chain has had that look, because its commands must not wait for each other.
     if (item.kind === "command" && item.payload === null)
       return this.#ahead.isActive ? null : confirmRemoval(this.#parts.shards, item.command, () => this.#proposals.allApplied());
     if (item.kind === "group") return space.pace?.(item.group.bytes) ?? null;
