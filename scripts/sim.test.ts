@@ -29,7 +29,9 @@ test("different seeds are different runs", async () => {
 test("a broken promise is one line that brings it back, and an exit code", () => {
   const { output, status } = sim("--raft", "--seed", "1", "--bug", "commitByAMinority");
   expect(status).toBe(1);
-  expect(output).toMatch(/^pnpm sim --raft --seed 1 --bug commitByAMinority --trace # commit \S+: .*what is committed is durable on a majority/m);
+  expect(output).toMatch(
+    /^pnpm sim --raft --seed 1 --bug commitByAMinority --trace # commit \S+: .*what is committed is durable on a majority/m,
+  );
 });
 
 test("a planted bug that is missed fails the table", () => {

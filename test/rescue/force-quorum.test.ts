@@ -133,6 +133,8 @@ test.skipIf(isSkipped)("shards without any replica begin empty, and the tree is 
     const result = await repair(bed, first, "--yes");
     expect(result).toMatchObject({ code: 3, isRepaired: true, lostShards: [1, 2], counts: { note: 0 } });
     await bed.cluster.restart(first);
+    const risk = "shards have no majority: synced writes may be missing";
+    expect([result.stderr, await bed.must("admin", "events")]).toEqual([expect.stringContaining(risk), expect.stringContaining(risk)]);
     bed.files.clear();
     await expectWorking(bed, first, []);
     await bed.fsck();

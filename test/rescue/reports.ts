@@ -14,6 +14,7 @@ interface Finding {
 
 export interface Report {
   readonly code: number;
+  readonly stderr: string;
   readonly findings: readonly Finding[];
   readonly error?: { readonly code: string; readonly message: string };
 }
@@ -30,7 +31,7 @@ export async function report(args: readonly string[], data: readonly string[], e
   const all = programArguments([...args, "--json", ...(data.length === 0 ? [] : ["--data", ...data])]);
   const { code, stdout, stderr } = await run(process.execPath, all, { env, timeoutMs: 200_000 });
   expect(stdout, stderr).toMatch(/^\{(?![^]*"BUG")/);
-  return { ...(JSON.parse(stdout) as Report), code };
+  return { ...(JSON.parse(stdout) as Report), code, stderr };
 }
 
 export function pathsOf({ findings }: Report, kind: string): string[] {

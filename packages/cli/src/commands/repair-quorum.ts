@@ -26,7 +26,7 @@ export interface QuorumFlags extends ServerStartFlags {
   readonly bucket: boolean;
 }
 
-function planLines(plan: RepairPlan): string[] {
+function planLines(plan: RepairPlan, risk: string): string[] {
   const { survivors, lostServers, lostDrives, shardCount, bucketBytes } = plan;
   const shards = ({ length }: readonly number[], what: string): string[] =>
     length === 0 ? [] : [`${length} of ${shardCount} shards ${what}`];
@@ -34,7 +34,7 @@ function planLines(plan: RepairPlan): string[] {
     `servers that stay: ${survivors.join(", ")}`,
     ...lostServers.map(({ number, address }) => `server ${number} (${address}) does not answer, and is given up for good`),
     ...lostDrives.map((id) => `drive ${id.slice(0, 8)} of a server that stays is missing, and is given up for good`),
-    ...shards(plan.shardsWithoutMajority, "have no majority: their last changes may be missing, and no list can name those"),
+    risk,
     ...shards(plan.shardsFromBucket, "come from the bucket"),
     ...shards(plan.lostShards, "are lost with their directories; only cfs salvage finds their data, and only before the repair"),
     ...(bucketBytes === 0 ? [] : [`${formatBytes(bucketBytes)} of file data come from the bucket`]),
@@ -59,7 +59,7 @@ async function runAssist(server: ServerOptions, ui: Ui): Promise<void> {
 export async function runForceQuorum(flags: QuorumFlags, ui: Ui, ended: Ended): Promise<void> {
   sizeThreadPool();
   const server = await serverOptions(flags);
-  const { forceQuorum, newProgress } = await import("@cfs/server/force-quorum");
+  const { forceQuorum, newProgress, riskText } = await import("@cfs/server/force-quorum");
   const progress = newProgress();
   using bars = new PhaseBars(ui);
   let isSilent = flags.assist === true;
@@ -71,11 +71,14 @@ export async function runForceQuorum(flags: QuorumFlags, ui: Ui, ended: Ended): 
   };
   const approve = async (plan: RepairPlan, isResumed: boolean): Promise<boolean> => {
     bars.clear();
-    ui.printLines(planLines(plan));
+    const risk = riskText(plan);
+    ui.printLines(planLines(plan, risk));
+    // The result comes only after the repair.
+    if (ui.isJson && flags.yes === true) ui.note(risk);
     if (flags.dryRun === true || flags.yes === true || isResumed) return flags.dryRun !== true;
     if (!process.stdin.isTTY)
       throw new UsageError("nothing was changed, because this cannot be undone and nobody can be asked", "add --yes");
-    if (ui.isJson || !ui.stdout.isTerminal) for (const line of planLines(plan)) ui.note(line);
+    if (ui.isJson || !ui.stdout.isTerminal) for (const line of planLines(plan, risk)) ui.note(line);
     isSilent = true;
     await confirm("This cannot be undone. Are all other servers lost for good?", ui);
     isSilent = false;

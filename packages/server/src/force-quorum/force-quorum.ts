@@ -10,6 +10,7 @@ import { superblockKey, trustKey } from "@cfs/namespace";
 import { fromNodeError } from "@cfs/storage/remains";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
+import { addToHistory } from "../insight/history-files.ts";
 import type { ServerOptions } from "../main.ts";
 import { noFindings } from "../remains/finding.ts";
 import type { Finding } from "../remains/finding.ts";
@@ -18,13 +19,14 @@ import { replaceAuthority, revokeOthers } from "./members.ts";
 import { findOthers, orderOthers } from "./others.ts";
 import { OwnSurvivor } from "./own-survivor.ts";
 import type { Decision } from "./own-survivor.ts";
-import { draftRepair } from "./plan.ts";
+import { draftRepair, riskText } from "./plan.ts";
 import type { RepairPlan } from "./plan.ts";
 import { replaceMetadata } from "./replace.ts";
 import { base64 } from "./survivor-calls.ts";
 
 export { newProgress } from "@cfs/tier/recovery";
 export { assist } from "./assist.ts";
+export { riskText } from "./plan.ts";
 export type { RepairPlan } from "./plan.ts";
 
 export interface ForceOptions {
@@ -54,11 +56,19 @@ export async function forceQuorum(options: ForceOptions, job: Job): Promise<Repa
     await own.decide(decision);
     await orderOthers(own, decision, isResumed && options.isForced ? (reason) => options.onFinding({ kind: "note", reason }) : null);
     await replaceMetadata(own, decision.order);
+    await recordRisk(own, plan, decision);
     await own.decide(null);
     return { ...plan, isRepaired: true, isResumed };
   } catch (reason) {
     throw reason instanceof Error && "syscall" in reason ? fromNodeError(reason, "repair the drives") : reason;
   }
+}
+
+/** A repeated command makes the same id, so the history has the event once. */
+function recordRisk({ paths, parts }: OwnSurvivor, plan: RepairPlan, { order: { timeMs, leader } }: Decision): Promise<void> {
+  const text = `a forced repair has made a cluster of the survivors; ${riskText(plan)}`;
+  const event = { id: `forced-${leader}-${timeMs}`, timeMs, kind: "writes-at-risk", subject: "forced repair", text, node: leader };
+  return addToHistory(paths, parts.keys, { ...event, level: "warning", phase: "moment" });
 }
 
 interface Outcome {

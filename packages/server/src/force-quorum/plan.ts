@@ -43,6 +43,12 @@ export interface RepairPlan {
   readonly hasNewAuthority: boolean;
 }
 
+/** Spare voters get small writes late (decision 0132), and a majority may have lost writes too. */
+export function riskText({ shardsWithoutMajority: { length }, shardCount }: RepairPlan): string {
+  const cause = length === 0 ? "if drives of the survivors have lost writes" : `${length} of ${shardCount} shards have no majority`;
+  return `${cause}: synced writes may be missing, above all those of the last second before the loss, and no list can name them`;
+}
+
 export interface PlanParts {
   readonly store: SnapshotKv;
   readonly survivors: readonly Found[];

@@ -10,6 +10,7 @@ import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
 import type { TextCipher } from "@cfs/storage";
 import { decodeHistory, encodeHistory } from "./history-format.ts";
+import type { HistoryRecord } from "./history-format.ts";
 import type { History } from "./history.ts";
 
 export interface HistoryFilesParts {
@@ -108,8 +109,15 @@ export class HistoryFiles {
   }
 }
 
-async function append(path: string, text: string): Promise<void> {
-  await using file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW);
+/** For the drives of a server that does not run. Its next start reads the record. */
+export async function addToHistory(paths: readonly string[], keys: TextCipher, record: HistoryRecord): Promise<void> {
+  for (const file of paths.slice(0, copiesMax).map((path) => `${path}/${fileName}`))
+    // A crash may have cut the last line.
+    await append(file, keys.sealText(file, `\n${encodeHistory([record])}`), constants.O_CREAT);
+}
+
+async function append(path: string, text: string, flags = 0): Promise<void> {
+  await using file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW | flags, 0o600);
   await file.writeFile(text);
   await file.datasync();
 }
