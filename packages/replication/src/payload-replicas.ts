@@ -15,7 +15,9 @@ export function payloadCopies(voterCount: number): number {
   return Math.min(voterCount, Math.max(2, Math.ceil(voterCount / 2)));
 }
 
-/** Counts again, without the rule that has opened the gate. The numbers are the `held` of voters. */
+/**
+ * Counts again, without the rule that has opened the gate. The numbers are the `held` of voters.
+ */
 export function assertInEachMajority(gateIndex: number, own: number, others: readonly number[]): void {
   let lackingCount = Number(own < gateIndex);
   for (const held of others) if (held < gateIndex) lackingCount++;
