@@ -176,6 +176,8 @@ export interface Write extends Change {
   readonly spill: boolean;
   /** Other mounts write the file at the same time, so its times only rise. Rules version 11. */
   readonly isShared?: true;
+  /** The server may reject it for lack of space, because a close waits for it. Rules version 11. */
+  readonly mayFail?: true;
 }
 
 /** fallocate: reserve, punch, zero. */

@@ -120,7 +120,7 @@ export abstract class VfsAssembly {
     const seals = new Seals(entries);
     const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
-    const runs = new WriteRuns({ remote, commands, durability, pool });
+    const runs = new WriteRuns({ remote, attempts, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);
     [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];

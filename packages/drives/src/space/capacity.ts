@@ -49,6 +49,8 @@ export interface CapacityReport {
   readonly availableBytes: number;
   /** User data that would fit if the reserve were used too. */
   readonly freeBytes: number;
+  /** The same with half of the reserve, which writes get that a mount has already confirmed. */
+  readonly lendableBytes: number;
   /** User data that would fit if the drives were empty. */
   readonly emptyBytes: number;
   /** A drive of the cluster was not measured, so the figures may rise again by themselves. */
@@ -147,6 +149,7 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
     reserveBytes: Math.floor(reserveBytes),
     availableBytes: fitting((drive) => Math.max(0, drive.freeBytes - drive.reserveBytes)),
     freeBytes: fitting((drive) => drive.freeBytes),
+    lendableBytes: fitting((drive) => Math.max(0, drive.freeBytes - drive.reserveBytes / 2)),
     emptyBytes: fitting((drive) => drive.totalBytes - drive.reserveBytes),
     isAnyMissing,
     drives,
@@ -206,8 +209,17 @@ export class Capacity {
 
   /** User data that still fits. */
   get availableBytes(): number {
+    return this.#leftOf(this.#report.availableBytes);
+  }
+
+  /** The same with half of the reserve. */
+  get lendableBytes(): number {
+    return this.#leftOf(this.#report.lendableBytes);
+  }
+
+  #leftOf(measuredBytes: number): number {
     const promisedBytes = Math.ceil(this.#parts.promisedBytes() * (1 + promisedOverhead));
-    return Math.max(0, this.#report.availableBytes - this.#spentBytes - promisedBytes);
+    return Math.max(0, measuredBytes - this.#spentBytes - promisedBytes);
   }
 
   /** User data is being written: it counts until the drives are measured again, uncompressed. */

@@ -69,6 +69,10 @@ export class SessionSpace implements Space {
     return this.#engine.admission.awaitSpace(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }
 
+  awaitReserve(bytes: number): Promise<boolean> {
+    return this.#engine.admission.awaitReserve(Math.ceil(bytes * this.#engine.cost.writeFactor));
+  }
+
   spend(bytes: number): void {
     this.#capacity.spend(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }

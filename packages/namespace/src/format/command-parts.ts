@@ -90,14 +90,15 @@ export function readChange(reader: ByteReader): Change {
 
 /** Also part of writeSegment, without its type number. */
 export function writeWrite(writer: ByteWriter, command: Write): void {
-  writer.u8((command.setTimes ? 1 : 0) | (command.killSetId ? 2 : 0) | (command.spill ? 4 : 0) | (command.isShared === true ? 8 : 0));
+  const marks = (command.isShared === true ? 8 : 0) | (command.mayFail === true ? 16 : 0);
+  writer.u8((command.setTimes ? 1 : 0) | (command.killSetId ? 2 : 0) | (command.spill ? 4 : 0) | marks);
   writer.varint(command.ino).varint(command.offsetBytes).varint(command.lengthBytes);
   writeSourceOfWrite(writer, command.source);
   writeChange(writer, command);
 }
 
 export function readWrite(reader: ByteReader): Write {
-  const flags = readFlags(reader, 15);
+  const flags = readFlags(reader, 31);
   const ino = readInodeNumber(reader);
   const offsetBytes = reader.varint();
   const lengthBytes = reader.varint();
@@ -113,5 +114,5 @@ export function readWrite(reader: ByteReader): Write {
     spill: (flags & 4) !== 0,
     ...readChange(reader),
   };
-  return (flags & 8) === 0 ? write : { ...write, isShared: true };
+  return flags < 8 ? write : { ...write, ...((flags & 8) !== 0 && { isShared: true }), ...((flags & 16) !== 0 && { mayFail: true }) };
 }

@@ -49,11 +49,11 @@ export class CommandQueue {
   #isClosed = false;
   #payloadBytes = 0;
 
-  constructor(parts: CommandQueueParts, clientId: ClientId, events: CommandQueueEvents) {
+  constructor(parts: CommandQueueParts, clientId: ClientId, events: CommandQueueEvents, marksWrites: () => boolean) {
     this.#parts = parts;
     this.#clientId = clientId;
     this.#events = events;
-    const space = (this.#space = new WriteSpace(parts));
+    const space = (this.#space = new WriteSpace(parts, marksWrites));
     this.#groups = new WriteGroups({ writer: parts.writer, space, spanOf: events.spanOf });
     this.#proposals = new Proposals(parts, clientId, space, {
       ...events,

@@ -11,6 +11,7 @@ import type { PackedMessage } from "../format/allotment-format.ts";
 import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { OpenLink, SessionLinkParts } from "./link-owner.ts";
+import type { CommandQueueEvents } from "./proposals.ts";
 import { logAt } from "./shard-logs.ts";
 
 /** With more free space, it does not matter that a mount has an old figure. */
@@ -32,13 +33,14 @@ export class LinkCommands {
     this.#link = link;
     this.#lastSeq = lastSeq;
     this.#reportedBytes = parts.space.availableBytes;
-    this.queue = new CommandQueue(parts, link.clientId, {
+    const events: CommandQueueEvents = {
       onDurable: (seq) => this.#durable(seq),
       onRejected: link.onRejected,
       onFailed: (error) => link.drop(link.rules.standBy(link.clientId, error)),
       onRoom: () => link.wire.resumeIfRoom(this.queue.queuedBytes),
       spanOf: (firstSeq, upToSeq) => link.traces.spanOf(firstSeq, upToSeq),
-    });
+    };
+    this.queue = new CommandQueue(parts, link.clientId, events, () => parts.sharing.leases.sharesWork(link.clientId));
   }
 
   get lastSeq(): number {
@@ -114,7 +116,7 @@ export class LinkCommands {
     this.#sendProgress();
   }
 
-  /** Otherwise a quiet mount would count on space that others have taken, and accept a write. */
+  /** Otherwise a quiet mount would count on space that others have taken, and use the reserve. */
   reportShrunkSpace(): void {
     if (this.#parts.space.availableBytes < Math.min(watchedBytes, this.#reportedBytes / 2)) this.#sendProgress();
   }

@@ -160,6 +160,8 @@ export interface Space {
   pace?(bytes: number): Promise<void> | null;
   /** Waits a moment for so much free space. False if it is not there, and will not come. */
   awaitSpace?(bytes: number): Promise<boolean>;
+  /** True if so much fits into the part of the reserve that is lent. False after a moment. */
+  awaitReserve?(bytes: number): Promise<boolean>;
   /** What one mount may send without an acknowledgement. Default: `availableBytes`. */
   readonly windowBytes?: number;
   /** Null, or what an acknowledgement has to wait for. It never rejects. */

@@ -36,7 +36,7 @@ export interface PlacedWrites {
 
 export interface WriteGroupsParts {
   readonly writer: SegmentWriter;
-  readonly space: Pick<WriteSpace, "tryTake" | "whenTaken">;
+  readonly space: Pick<WriteSpace, "tryTake" | "whenTaken" | "isOwed">;
   readonly spanOf?: ((firstSeq: number, lastSeq: number) => Span | null) | undefined;
 }
 
@@ -97,17 +97,27 @@ export class WriteGroups {
     const { writes } = group;
     group.seal();
     this.#beginToStore(group);
-    const stored = group.stored === null ? null : await orError(group.stored);
-    const taken = stored === null ? this.#parts.space.whenTaken(writes.map(({ command }) => command)) : null;
-    if (taken !== null) await taken;
+    const stored = await this.#outcomeOf(writes, group.stored);
     if (!(stored instanceof CfsError) || writes.length === 1) {
       yield { writes, stored };
       return;
     }
     for (const write of writes) {
       if (this.#isClosed) return;
-      yield { writes: [write], stored: await orError(this.#store({ writes: [write] })) };
+      yield { writes: [write], stored: await this.#outcomeOf([write], this.#store({ writes: [write] })) };
     }
+  }
+
+  /** The log takes what the drives do not, because it waits for nodes and for space. */
+  async #outcomeOf(writes: readonly PayloadWrite[], storing: Promise<StoredSegment> | null): Promise<PlacedWrites["stored"]> {
+    const { space } = this.#parts;
+    const stored = storing && (await storing.catch((reason: unknown) => CfsError.from(reason)));
+    if (stored !== null && !(stored instanceof CfsError)) return stored;
+    const commands = writes.map(({ command }) => command);
+    const isOwed = stored?.code === "NO_SPACE" && commands.every((command) => space.isOwed(command));
+    if (stored !== null && stored.code !== "UNREACHABLE" && !isOwed) return stored;
+    await space.whenTaken(commands);
+    return null;
   }
 
   /** Rejected without a trace on the drives when they are full up to the reserve. */
@@ -125,12 +135,4 @@ export class WriteGroups {
     }));
     return withinSpan(spanOf?.(writes[0]?.seq ?? 0, writes.at(-1)?.seq ?? 0) ?? null, () => writer.write(pieces));
   }
-}
-
-/** Writes go through the log while too few nodes answer: the log waits until it has its copies. */
-function orError(stored: Promise<StoredSegment>): Promise<PlacedWrites["stored"]> {
-  return stored.catch((reason: unknown) => {
-    const error = CfsError.from(reason);
-    return error.code === "UNREACHABLE" ? null : error;
-  });
 }

@@ -1,4 +1,10 @@
-/** Free space for the bytes that clients write: whether there is any, and what they have used. */
+/**
+ * Free space for the bytes that clients write: whether there is any, and what they have used.
+ *
+ * A mount that has heard of enough free space lets a program close its file before the writes have
+ * arrived. The server owes the space for these, whatever others have taken since.
+ * Invariant: an owed write is never rejected. It gets a part of the reserve, or it waits.
+ */
 import { CfsError } from "@cfs/core";
 import { promisedBytes } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
@@ -22,14 +28,21 @@ const waitsMax = 1_200;
 
 export class WriteSpace {
   readonly #parts: WriteSpaceParts;
+  readonly #marksWrites: () => boolean;
   /** Since the drives became full. */
   #overdraftBytes = 0;
   /** Writes that have taken their space in `whenTaken`. */
   readonly #taken = new WeakSet<Write>();
   #isClosed = false;
 
-  constructor(parts: WriteSpaceParts) {
+  /** `marksWrites`: the client says which of its writes may fail. */
+  constructor(parts: WriteSpaceParts, marksWrites: () => boolean = () => false) {
     this.#parts = parts;
+    this.#marksWrites = marksWrites;
+  }
+
+  isOwed(write: Write): boolean {
+    return write.mayFail !== true && this.#marksWrites();
   }
 
   /** Writes may soon be rejected. */
@@ -38,16 +51,21 @@ export class WriteSpace {
   }
 
   /**
-   * Null if the writes fit. Otherwise it waits while garbage is being freed, and `tryTake` then
-   * gives the verdict.
+   * Null if the writes fit. Otherwise it waits while garbage is being freed, or while owed writes
+   * have no room at all. `tryTake` then gives the verdict.
    */
   whenTaken(writes: readonly Write[]): Promise<void> | null {
     return this.#parts.space.availableBytes > bytesOf(writes) ? null : this.#take(writes);
   }
 
   async #take(writes: readonly Write[]): Promise<void> {
-    for (let count = 0; !this.tryTake(writes); count++)
-      if (count === waitsMax || this.#isClosed || (await this.#parts.space.awaitSpace?.(1)) !== true || this.#isClosed) return;
+    const { space } = this.#parts;
+    const owedBytes = bytesOf(writes.filter((write) => this.isOwed(write)));
+    for (let count = 0; !this.#trySpend(writes, false); count++) {
+      const mayCome = count < waitsMax && !this.#isClosed && (await space.awaitSpace?.(1)) === true;
+      if (this.#isClosed) return;
+      if (!mayCome && (owedBytes === 0 || (await space.awaitReserve?.(owedBytes)) !== false)) return;
+    }
     for (const write of writes) this.#taken.add(write);
   }
 
@@ -60,10 +78,14 @@ export class WriteSpace {
    * Counts the bytes of the writes as used. False, and nothing is counted, when one does not fit.
    */
   tryTake(writes: readonly Write[]): boolean {
+    return this.#trySpend(writes, true);
+  }
+
+  #trySpend(writes: readonly Write[], mayBorrow: boolean): boolean {
     const { space } = this.#parts;
     if (writes.every((write) => this.#taken.has(write))) return true;
-    const overdraftBytes =
-      space.availableBytes > 0 ? 0 : writes.reduce((sum, write) => sum + this.#overdraftOf(write), this.#overdraftBytes);
+    const add = (sum: number, write: Write): number => (mayBorrow && this.isOwed(write) ? sum : sum + this.#overdraftOf(write));
+    const overdraftBytes = space.availableBytes > 0 ? 0 : writes.reduce(add, this.#overdraftBytes);
     if (overdraftBytes > overdraftBytesMax) return false;
     this.#overdraftBytes = overdraftBytes;
     space.spend(bytesOf(writes));

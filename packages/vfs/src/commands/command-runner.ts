@@ -292,6 +292,7 @@ export class CommandRunner {
     const stakedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
     const leasedIno = command.type === "write" && stakedIno === 0 ? command.ino : 0;
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, stakedIno, leasedIno);
+    if ("mayFail" in command) this.#durability.mayFailSeq = seq;
     this.#uses.note(seq, this.#home, this.#home);
     const parts = payload?.parts ?? noPayload;
     this.#remote.submit(seq, command, parts, payload?.release ?? null, shards !== null, payload?.buffer, basis, afterSeq);

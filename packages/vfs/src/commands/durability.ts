@@ -78,7 +78,7 @@ export interface DurabilityOptions {
 }
 
 /** About what another mount can have on its way. */
-const contestedBytes = 64 << 20;
+export const contestedBytes: number = 64 << 20;
 
 export class Durability {
   readonly #memoryBytesMax: number;
@@ -104,6 +104,8 @@ export class Durability {
   parked: readonly ParkedChange[] = noneParked;
   /** The cache was emptied after this command. It shows none up to here that is not durable. */
   unseenSeq = 0;
+  /** The last write that the server may reject for lack of space. */
+  mayFailSeq = 0;
   #roomWaiters: Waiter[] = [];
   /** Hears that somebody begins to wait. */
   onWait: (() => void) | null = null;
@@ -159,8 +161,9 @@ export class Durability {
     return this.#spaceBytes === 0;
   }
 
-  /** Writes are on their way, and other mounts may take their space first. */
+  /** Writes are on their way that may be rejected. Servers before 0.5.0 may reject any. */
   get mayLackSpace(): boolean {
+    if (this.mayFailSeq > this.#durableSeq || this.parked.some(({ seq }) => seq <= this.mayFailSeq)) return true;
     return !this.isSpaceSettled && this.spaceLeftBytes < contestedBytes;
   }
 
@@ -313,7 +316,7 @@ export class Durability {
   reset(reason: CfsError): void {
     const waiters = [...this.#durableWaiters.takeAll(), ...this.#parkedWaiters.splice(0), ...this.#roomWaiters];
     this.parked = noneParked;
-    this.unseenSeq = 0;
+    this.unseenSeq = this.mayFailSeq = 0;
     this.#submitted.takeAll();
     this.#roomWaiters = [];
     this.#window?.reset();

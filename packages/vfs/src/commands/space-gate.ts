@@ -1,6 +1,6 @@
 /**
- * NO_SPACE early: a write must find room for its bytes behind everything that is on its way, or the server would refuse it later,
- * when nobody is left to be told.
+ * NO_SPACE early: a write must find room for its bytes behind everything that is on its way, or the server would have to
+ * reject it later, or take it from the reserve.
  *
  * When room seems short, the caller waits until everything sent is durable (then the server's number is fresh, and nothing is
  * counted twice); if that is not enough, the server is asked. Only then the write fails, unless fallocate has set space aside for its range.

@@ -8,13 +8,16 @@
  */
 import type { Inode, Write } from "@cfs/namespace";
 import type { Remote } from "../remote.ts";
+import type { Attempts } from "./attempts.ts";
 import type { CommandRunner } from "./command-runner.ts";
+import { contestedBytes } from "./durability.ts";
 import type { Durability } from "./durability.ts";
 import { pieceBytesMax } from "./write-memory.ts";
 import type { PooledPayload, WriteMemory } from "./write-memory.ts";
 
 export interface WriteRunsParts {
-  readonly remote: Pick<Remote, "openWrite">;
+  readonly remote: Pick<Remote, "openWrite" | "sharesWork">;
+  readonly attempts: Pick<Attempts, "gate">;
   readonly commands: Pick<CommandRunner, "apply" | "applyJoined" | "submitStaked">;
   readonly durability: Durability;
   readonly pool: WriteMemory;
@@ -52,7 +55,7 @@ export class WriteRuns {
     const open = remote.openWrite;
     const run = open === undefined ? null : this.#continued(command);
     if (run === null || open?.takes(data.length, command.time) !== true) {
-      this.#begin(command, data, run?.lengthBytes ?? 0, staked);
+      this.#begin(this.#marked(command), data, run?.lengthBytes ?? 0, staked);
       return false;
     }
     commands.applyJoined(command, run.lengthBytes + data.length);
@@ -85,6 +88,16 @@ export class WriteRuns {
     const isOfOneUser = first.caller.uid === next.caller.uid && first.caller.gid === next.caller.gid;
     const isNext = first.offsetBytes + run.lengthBytes === next.offsetBytes;
     return isPlain && isAlike && isOfOneUser && isNext ? run : null;
+  }
+
+  /**
+   * The server owes the space for each write without the mark. The redo of a late change gets none,
+   * because its file may be closed.
+   */
+  #marked(command: Write): Write {
+    const { remote, attempts, durability } = this.#parts;
+    const isShort = durability.spaceLeftBytes - command.lengthBytes < contestedBytes;
+    return isShort && remote.sharesWork === true && attempts.gate === null ? { ...command, mayFail: true } : command;
   }
 
   #begin(first: Write, data: Uint8Array, beforeBytes: number, staked?: Staked): void {

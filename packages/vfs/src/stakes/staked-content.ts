@@ -57,7 +57,8 @@ export class StakedContent {
     if (options.fillsPages === true) writtenPages.mustBeGone(range, question);
     space.check(data.length, question, range);
     const charge = quotas.checkContent(inode, data.length, { ...range, question });
-    const command: Write = { ...plain, ...range, caller: options.caller ?? file.caller, time: commands.now() };
+    const mark = this.isSpaceShort && ({ mayFail: true } as const);
+    const command: Write = { ...plain, ...range, ...mark, caller: options.caller ?? file.caller, time: commands.now() };
     const isJoined = runs.apply(command, data, { inode, missingBytes: stakes.noteWrite(file, offsetBytes, data.length) });
     charge?.();
     // The next write has this as its basis, in case that it comes late.

@@ -11,7 +11,7 @@ import type { CallsOf } from "../../shards/team.ts";
 
 export interface WriteAdmissionParts {
   readonly shards: Pick<Shards, "team" | "offer" | "map">;
-  readonly capacity: Pick<Capacity, "availableBytes" | "report" | "refresh">;
+  readonly capacity: Pick<Capacity, "availableBytes" | "lendableBytes" | "report" | "refresh">;
   readonly collector: { readonly isBehind: boolean; hurry(): void; comingBytes(): Promise<number> };
   readonly journal: { pace(): Promise<void> | null };
   readonly clock: Clock;
@@ -95,6 +95,13 @@ export class WriteAdmission {
       this.delayedMs += lookMs;
     }));
     return true;
+  }
+
+  /** For writes that must not fail. False after a pause, if the lent part of the reserve is used. */
+  async awaitReserve(bytes: number): Promise<boolean> {
+    if (this.#parts.capacity.lendableBytes >= bytes) return true;
+    await pause(this.#parts.clock, lookMs);
+    return false;
   }
 
   async #askAll(): Promise<number> {
