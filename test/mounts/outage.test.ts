@@ -122,6 +122,28 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     expect([await text("locks/kept"), await text("locks/taken")]).toEqual(["late and later", "theirs"]);
   });
 
+  test.each(["a cut network", "a killed worker"])("stores no dirty page over the bytes of another mount after %s", async (trouble) => {
+    const name = trouble.split(" ")[1] as string;
+    using program = await programIn(name);
+    using other = new Python(join(near.path, name), site.env);
+    const names = [`${name}-alone`, `${name}-shared`];
+    await program.must(`import mmap; files = [os.open(name, os.O_CREAT | os.O_RDWR) for name in ${JSON.stringify(names)}]`);
+    await program.must('for file in files: os.write(file, b"." * 5000); os.write(file, b"." * 5000); os.fsync(file)');
+    await program.must("maps = [mmap.mmap(file, 10000) for file in files]");
+    await program.must('for memory in maps: memory[0:4] = memory[9000:9004] = b"mine"');
+    const worker = workerOf(far.pid);
+    if (name === "cut") cable.cut();
+    else process.kill(worker, "SIGSTOP");
+    await other.must(`file = os.open("${names[1]}", os.O_RDWR); os.pwrite(file, b"theirs", 9004); os.fsync(file)`);
+    if (name === "cut") cable.repair();
+    else process.kill(worker, "SIGKILL");
+    expect([await program.run("maps[0].flush()"), await program.run("maps[1].flush()")]).toEqual(["ok", "EIO"]);
+    const paths = [...names.map((file) => join(name, file)), await keptAt(`${name}-shared`)];
+    const ends = await Promise.all(paths.map(async (path) => (await text(path)).slice(9000, 9010)));
+    expect(ends).toEqual(["mine......", "....theirs", "mine......"]);
+    await program.must("while maps[1][9004:9010] != b'theirs': pass");
+  });
+
   test("without the grant root keeps a change that conflicts below lost+found, and reports it", async () => {
     const guest = await mountFar("guest");
     using program = await programIn("conflict", guest);

@@ -9,7 +9,6 @@ import type { FuseSession, Negotiated } from "@cfs/fuse";
 import { FuseDevice, SharedMemory } from "@cfs/native";
 import { keptMemoryBytes, readKept } from "@cfs/session/client";
 import { handOverAreas } from "@cfs/vfs";
-import type { Vfs } from "@cfs/vfs";
 import { workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
 import type { WorkerControl } from "./worker-control.ts";
@@ -64,7 +63,7 @@ export class TakeOver {
   }
 
   /** Starts the session. */
-  async serve(session: FuseSession, vfs: Pick<Vfs, "whenDurable">): Promise<void> {
+  async serve(session: FuseSession, vfs: Pick<ConnectedVfs["vfs"], "whenDurable" | "dropInheritedPages">): Promise<void> {
     const { supervision } = this.#parts;
     session.start(supervision.handOver.fact("negotiated") as Negotiated | undefined);
     if (supervision.isResumed) {
@@ -75,6 +74,7 @@ export class TakeOver {
       supervision.wish("restart");
     }
     await this.requests.serve(() => supervision.count("refusedCount"));
+    vfs.dropInheritedPages().catch(() => undefined); // It never rejects.
     supervision.handOver.note("negotiated", await session.ready);
   }
 

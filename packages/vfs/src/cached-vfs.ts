@@ -244,7 +244,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const file = this.openFiles.release(handle);
     if (file === null) return undefined;
     if (!this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
-    if (!this.references.isOpen(file.ino)) for (const part of [this.stakes, this.kernelPages, this.sizes]) part.closed(file.ino);
+    if (!this.references.isOpen(file.ino))
+      for (const part of [this.stakes, this.kernelPages, this.sizes, this.content.latePages]) part.closed(file.ino);
     return this.locks.release(file);
   }
 
@@ -257,6 +258,11 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   /** Of these a kernel may hold bytes that were not written yet. */
   get openForWriting(): readonly InodeNumber[] {
     return this.entries.openForWriting;
+  }
+
+  /** A new worker calls it when it answers the kernel. Never rejects. */
+  dropInheritedPages(): Promise<void> {
+    return this.content.latePages.dropInherited();
   }
 
   get mayBeMapped(): readonly InodeNumber[] {

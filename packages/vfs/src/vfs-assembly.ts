@@ -126,7 +126,7 @@ export abstract class VfsAssembly {
     [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];
     const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
     const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
-    const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors };
+    const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors, conflicts: () => this.conflicts };
     const content = new FileContent(
       { ...parts, ...kernel, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
       options,

@@ -13,7 +13,7 @@ import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { NotLeased } from "../leases/leases.ts";
 import { noteName, noteSeen } from "../outages/basis.ts";
-import type { Basis, GrowingBasis } from "../outages/basis.ts";
+import type { Basis, GrowingBasis, SeenInode } from "../outages/basis.ts";
 import type { Remote } from "../remote.ts";
 import type { Awaitable } from "../vfs.ts";
 import type { Attempts } from "./attempts.ts";
@@ -77,6 +77,8 @@ export class CommandRunner {
   crossesBorders = false;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
+  /** Called for each inode that a command has used, before the command is kept. */
+  onChanged: (ino: InodeNumber, before: SeenInode | null) => void = () => {};
 
   constructor(parts: CommandRunnerParts, options: { readonly isReadOnly: boolean }) {
     this.#remote = parts.remote;
@@ -198,6 +200,7 @@ export class CommandRunner {
     const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
     this.#running = { command, basis };
     this.#applyAs(command, this.#durability.lastSeq + 1);
+    for (const before of basis.inodes) this.onChanged(before.ino, before);
     if (!isAtimeUpdate(command)) this.#announce(command, this.#durability.lastSeq + 1, 0);
     this.#submit(command, payload, spaceBytes, basis);
   }
@@ -222,6 +225,7 @@ export class CommandRunner {
   /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
   applyJoined(command: Write, runBytes: number): void {
     if (command.isShared !== true) this.#applyAs(command, this.#durability.lastSeq);
+    this.onChanged(command.ino, null);
     this.#durability.growLast(command.lengthBytes);
     this.#announce(command, this.#durability.lastSeq, runBytes);
   }

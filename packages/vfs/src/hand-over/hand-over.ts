@@ -25,7 +25,7 @@ const field = { version: 0, lastNumber: 1, lookupBytes: 2 } as const;
 
 const shelfNumbers = {
   facts: 1, requests: 2, effects: 3, files: 4, directories: 5, orphans: 6, errors: 7, lockHolders: 8, locks: 9,
-  snapshotBlocks: 10, snapshotFiles: 11, snapshotLocks: 12, backings: 13,
+  snapshotBlocks: 10, snapshotFiles: 11, snapshotLocks: 12, backings: 13, versions: 14,
 } as const; // prettier-ignore
 const factKeys = { config: 1, negotiated: 2, history: 3, servers: 4, top: 5, isShutDown: 6, device: 7, lineage: 8, clientId: 9 } as const;
 

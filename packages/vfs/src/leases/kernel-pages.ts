@@ -68,6 +68,8 @@ export class KernelPages {
   readonly #pageBytes: number;
   /** Only of files that are open, or being dropped. */
   readonly #files: Map<InodeNumber, FilePages> = new Map();
+  /** Hears of `abandon`. Its result is called when the pages are gone. */
+  onAbandon: (ino: InodeNumber) => () => void = () => () => undefined;
 
   constructor(parts: KernelPagesParts, { pageBytes }: { readonly pageBytes: number }) {
     this.#parts = parts;
@@ -171,9 +173,10 @@ export class KernelPages {
    */
   abandon(ino: InodeNumber): Promise<unknown> {
     const file = this.#fileOf(ino);
+    const onGone = this.onAbandon(ino);
     file.droppedCount = file.fillCount;
     const last = file.requests.size > 0 && this.#tell(file, { kind: "inode", ino });
-    return Promise.all([last, this.#drop(file, allPagesOf(ino), true)]);
+    return Promise.all([last, this.#drop(file, allPagesOf(ino), true)]).then(onGone);
   }
 
   async #drop(file: FilePages, pages: Pages, passesReads: boolean): Promise<void> {

@@ -32,6 +32,8 @@ import { NotLeased } from "../leases/leases.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
 import { SplitAppends } from "../leases/split-appends.ts";
+import { LatePages } from "../outages/late-pages.ts";
+import type { LatePagesParts } from "../outages/late-pages.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
@@ -45,7 +47,7 @@ import type { FileHandle } from "./handles.ts";
 import { MappedWrites } from "./mapped-writes.ts";
 import type { OpenSizes } from "./open-sizes.ts";
 
-export interface FileContentParts {
+export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "ids" | "handOver"> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reader: DataReader;
@@ -88,6 +90,7 @@ function isDense(inode: Inode, cached: CachedInode): boolean {
 export class FileContent {
   readonly directoryAtimes: DirectoryAtimes;
   readonly mapped: MappedWrites;
+  readonly latePages: LatePages;
   readonly #reader: DataReader;
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
@@ -131,9 +134,11 @@ export class FileContent {
     this.#lazyAtimes = parts.lazyAtimes;
     this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
     this.#options = options;
+    this.latePages = new LatePages({ ...parts, writeCopy: (...what) => this.writeBytes(...what, false, true) });
     this.mapped = new MappedWrites(
       {
         ...parts,
+        latePages: this.latePages,
         read: (file, { offsetBytes, lengthBytes }) => this.#readAt({ ...file, flags: file.flags | openNoAtime }, offsetBytes, lengthBytes),
         write: (file, offsetBytes, data, question) => {
           this.#locks.refuseIfLost(file);
@@ -187,6 +192,7 @@ export class FileContent {
 
   #readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     const inode = this.inodeOf(file.ino);
+    this.latePages.see(inode);
     const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);
     if (length <= 0) return this.#readsUnderWay.get(file.ino)?.then(() => emptyResult) ?? emptyResult;
     const known = inode.hasExtents
@@ -255,8 +261,7 @@ export class FileContent {
     if (data.length > pieceBytesMax) return this.#writePieces(file, offsetBytes, data, options);
     file.hasWritten = true;
     const pages: Pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length };
-    if (options.fromPageCache && (this.#leases.tenureOf(file.ino) === undefined || this.mapped.areWaiting(file.ino)))
-      return this.mapped.write(file, pages, data);
+    if (options.fromPageCache && this.mapped.takes(file.ino)) return this.mapped.write(file, pages, data);
     const kind = options.fromPageCache ? "writeBack" : options.fillsPages === true ? "write" : "direct";
     return this.#write(file, { pages, kind, hasRun: false }, data, options);
   }
@@ -272,6 +277,7 @@ export class FileContent {
   #write(file: FileHandle, request: PageRequest, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     const [{ pages, kind }, space] = [request, newQuestion()];
     const appends = this.#appends(file, pages, options);
+    const origin = kind === "writeBack" ? this.latePages.originOf(file.ino) : null;
     const mayContinue = appends && options.mayContinue === true;
     let bytes = data;
     let isStaked = false;
@@ -281,6 +287,8 @@ export class FileContent {
     const step = (): number => {
       this.#locks.refuseIfLost(file);
       this.mapped.mustBeStored(pages);
+      // It has waited through an outage. A drop waits for it, so it may not ask for lost+found.
+      if (this.latePages.conflicts(origin)) throw quickError("IO", `another mount has changed inode ${file.ino} during an outage`);
       if (mayContinue && this.#leases.isLeaving(file.ino))
         throw new NotLeased("write", { kind: "inode", ino: file.ino, withInline: false });
       isStaked = !appends && this.#staked.write(file, pages.offsetBytes, bytes, options, space);

@@ -20,6 +20,7 @@ import type { SpaceQuestion } from "../commands/space-gate.ts";
 import { allPagesOf, overlap } from "../leases/kernel-pages.ts";
 import type { KernelPages, PageRequest, Pages } from "../leases/kernel-pages.ts";
 import type { Leases } from "../leases/leases.ts";
+import type { LatePages, PageOrigin } from "../outages/late-pages.ts";
 import type { Awaitable, ReadResult } from "../vfs.ts";
 import type { FileHandle } from "./handles.ts";
 
@@ -28,6 +29,7 @@ export interface MappedWritesParts {
   readonly commands: CommandRunner;
   readonly leases: Leases;
   readonly kernelPages: KernelPages;
+  readonly latePages: LatePages;
   readonly errors: () => LatchedErrors;
   /** These two run inside a step. */
   readonly read: (file: FileHandle, pages: Pages) => Awaitable<ReadResult>;
@@ -40,6 +42,7 @@ interface Patch {
   readonly bytes: Uint8Array;
   /** The pages as they were read, up to the end of the file. Null: all bytes count as changed. */
   readonly base: Uint8Array | null;
+  readonly origin: PageOrigin | null;
 }
 
 /** The kernel lets a mount have far fewer dirty pages. */
@@ -75,6 +78,12 @@ export class MappedWrites {
 
   areWaiting(ino: InodeNumber): boolean {
     return this.#waiting.size > 0 && this.#waiting.has(ino);
+  }
+
+  /** False if a page that comes now is right as a whole, and may be written like any bytes. */
+  takes(ino: InodeNumber): boolean {
+    const { leases, latePages } = this.#parts;
+    return leases.tenureOf(ino) === undefined || this.areWaiting(ino) || latePages.isLate(latePages.originOf(ino));
   }
 
   #overlapping(pages: Pages): [Patch, Promise<void>][] {
@@ -119,21 +128,23 @@ export class MappedWrites {
   }
 
   async #write(file: FileHandle, pages: Pages, bytes: Uint8Array, hurried: Promise<void>): Promise<number> {
-    const base = await this.#baseOf(file, pages);
+    const origin = this.#parts.latePages.originOf(file.ino);
+    const base = await this.#baseOf(file, pages, origin);
     if (base !== null && Buffer.compare(base, bytes.subarray(0, base.length)) === 0) return bytes.length;
-    const stored = this.#enqueue({ file, pages, bytes, base });
+    const stored = this.#enqueue({ file, pages, bytes, base, origin });
     const isStored = await Promise.race([stored.then(() => true), hurried.then(() => false)]);
     if (!isStored) this.#parts.errors().answerFor(file.ino, stored);
     return bytes.length;
   }
 
   /** Null after an outage: the lease has ended before the pages were written back. */
-  async #baseOf(file: FileHandle, pages: Pages): Promise<Uint8Array | null> {
-    const { attempts, leases, kernelPages, read } = this.#parts;
-    if (this.#isAlone || !leases.isHeld(file.ino) || attempts.gate !== null) return null;
+  async #baseOf(file: FileHandle, pages: Pages, origin: PageOrigin | null): Promise<Uint8Array | null> {
+    const { attempts, leases, kernelPages, latePages, read } = this.#parts;
+    if (this.#isAlone || !leases.isHeld(file.ino) || attempts.gate !== null || latePages.isLate(origin)) return null;
     const earlier = this.#overlapping(pages);
     kernelPages.filled({ kind: "writeBack", pages });
     const base = await bytesOf(attempts.run(() => leases.runForPages(file.ino, true, () => read(file, pages))));
+    if (latePages.isLate(origin)) return null;
     for (const [patch] of earlier) apply(patch, base, pages.offsetBytes);
     return base;
   }
@@ -156,11 +167,12 @@ export class MappedWrites {
 
   /** One write for all changed bytes. A write for each run of them could be a thousand a page. */
   #store(patch: Patch): Awaitable<void> {
-    const { commands, leases, read, write } = this.#parts;
-    const { file, pages } = patch;
+    const { commands, leases, latePages, read, write } = this.#parts;
+    const { file, pages, origin } = patch;
     const question = newQuestion();
     let current: { readonly tenure: object | undefined; readonly bytes: Uint8Array } | null = null;
     return commands.change(() => {
+      if (patch.base === null && latePages.conflicts(origin)) return latePages.keepAside(origin, pages.offsetBytes, patch.bytes);
       if (patch.base === null) return write(file, pages.offsetBytes, patch.bytes, question);
       leases.mustAllowChange(file.ino);
       const tenure = leases.tenureOf(file.ino);

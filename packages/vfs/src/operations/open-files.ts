@@ -131,6 +131,11 @@ export class OpenFiles {
     );
     for (const { ino } of [...this.files.all(), ...this.directories.all()]) this.#references.addOpen(ino);
     for (const file of this.files.all()) if (canWrite(file)) this.#entries.addWriter({ ino: file.ino, sizeBytes: 0 }, !file.mustSeeWrites);
+    parts.content.latePages.inherit(new Set([...this.files.all()].filter((file) => this.#mayDirtyPages(file)).map(({ ino }) => ino)));
+  }
+
+  #mayDirtyPages(file: FileHandle): boolean {
+    return this.#options.kernelOwnsTimes ? canWrite(file) : (file.flags & openAccessMask) === openReadWrite;
   }
 
   /** A map through which a program writes needs a handle that can read and write. */
@@ -313,6 +318,7 @@ export class OpenFiles {
     const opened = this.files.open((handle) => ({ handle, ino, flags, caller, mustSeeWrites, errorsSeen: this.errors.sample(ino) }));
     this.#references.addOpen(ino);
     if (canWrite(opened)) this.#entries.addWriter(inode, !mustSeeWrites);
+    if (this.#mayDirtyPages(opened)) this.#content.latePages.watch(this.#state.peekInode(ino)?.inode ?? inode);
     // A read that is due to change the access time must reach us, and not end in the kernel's
     // pages.
     const mustSeeReads =

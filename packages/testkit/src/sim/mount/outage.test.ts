@@ -214,6 +214,43 @@ describe.each([1, 3])("with %i servers", (serverCount) => {
   });
 });
 
+describe.each(["during", "after"])("dirty pages that the kernel writes back %s an outage", (when) => {
+  const written = `MM${large.slice(2, 4096)}NN${large.slice(4098)}own`;
+
+  test.each([
+    ["are stored if only this mount has changed the file", elsewhere, false],
+    ["do not overwrite another mount's bytes", steps(["write", "d/large", `T${large}`]), true],
+  ])("%s", async (_, script, isShared) => {
+    const { crowd, mount, far, near, run, syncError } = await begun(1);
+    const { vfs } = mount;
+    const handle = await run(() => far.open("d/large"));
+    const writeBack = async (): Promise<void> => {
+      const bytes = Buffer.from(written);
+      for (const at of [0, 4096]) await vfs.write(handle, at, bytes.subarray(at, at + 4096), { ...plain, fromPageCache: true });
+    };
+    const isBack = Promise.withResolvers<void>();
+    let dropped: Promise<void> | undefined;
+    vfs.onInvalidate = (what, done) => {
+      if (what.kind !== "inode") return done?.();
+      dropped ??= (when === "after" ? isBack.promise : Promise.resolve()).then(writeBack);
+      dropped.then(done, done);
+    };
+    crowd.cutOff(mount);
+    await run(() => vfs.write(handle, large.length, Buffer.from("own"), plain));
+    await run(() => script(near));
+    crowd.cutOff(null);
+    await run(() => far.stat("d/large"));
+    await syncError();
+    isBack.resolve();
+    await run(() => dropped);
+    const error = await run(() => vfs.sync(handle, false)).catch((reason: unknown) => reason);
+    expect(error).toEqual(isShared ? expect.objectContaining({ code: "IO" }) : undefined);
+    const after = await run(() => near.tree());
+    expect(after["d/large"]).toBe(isShared ? `T${large}` : written);
+    expect(Object.values(after)).toContain(written);
+  });
+});
+
 test.each([
   ["leaves", elsewhere, "far"],
   ["replaces", steps(["write", "d/tmp", "near"], ["rename", "d/tmp", "d/a"]), "near"],
