@@ -30,6 +30,7 @@ import { Entries } from "./operations/entries.ts";
 import { FileContent } from "./operations/file-content.ts";
 import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
+import type { LockGuard } from "./operations/lock-guard.ts";
 import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
 import { OpenSizes } from "./operations/open-sizes.ts";
@@ -67,6 +68,7 @@ export abstract class VfsAssembly {
   readonly quotas: QuotaGate;
   readonly listing: DirectoryListing;
   readonly swaps: NameSwaps;
+  readonly lockGuard: LockGuard;
   protected readonly remote: Remote;
   protected readonly late: LateChanges;
   protected readonly options: CachedVfsOptions;
@@ -120,6 +122,8 @@ export abstract class VfsAssembly {
     const seals = new Seals(entries);
     const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
+    this.lockGuard = commands.lockGuard;
+    locks.onLost = (handle) => this.lockGuard.lose(handle);
     const runs = new WriteRuns({ remote, attempts, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);

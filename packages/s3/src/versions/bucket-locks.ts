@@ -3,16 +3,19 @@
  *
  * The server frees the locks of a gateway that is gone. Keys and background jobs have separate
  * ranges, so a job can lock a key.
+ * Invariant: a gateway that has lost the lock of a key changes no name and no object lock until
+ * that request has ended. So the next holder finds what a crash would have left.
  */
 import { hash } from "node:crypto";
 import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isSealed } from "@cfs/namespace";
+import type { ClientCommand } from "@cfs/namespace";
 import { ensureFile, makeHidden } from "../store/hidden.ts";
 import { Advance } from "../store/quota-advance.ts";
 import type { Bucket } from "../store/store.ts";
 import { despiteRaces, hasCode, superuser } from "../store/walk.ts";
-import { decodeStored, storedBytes, writeStored } from "../store/xattrs.ts";
+import { decodeStored, storedBytes, storedName, writeStored } from "../store/xattrs.ts";
 
 /** Deletes need it. A bucket has only one, so a full quota does not refuse it. */
 async function lockFile(bucket: Bucket): Promise<InodeNumber> {
@@ -39,10 +42,19 @@ export async function writeProgress(bucket: Bucket, name: string, value: string)
   await writeStored(bucket.vfs, (await keeperOf(bucket, name)).writer, name, value);
 }
 
+/**
+ * Not the bytes and the record of a new file: its request could go on later, and give a name to a
+ * file without them.
+ */
+function needsKeyLock(command: ClientCommand): boolean {
+  return command.type === "setXattr" ? command.name === storedName("lock") : ["link", "rename", "unlink"].includes(command.type);
+}
+
 async function locked<T>(bucket: Bucket, kind: "key" | "job", name: string, work: () => Promise<T>): Promise<T | null> {
   const { vfs } = bucket;
   const { handle } = await despiteRaces(async () => vfs.open(await lockFile(bucket), constants.O_RDONLY, superuser));
   try {
+    using _guard = kind === "key" ? vfs.lockGuard.guard(handle, needsKeyLock) : null;
     const begin = BigInt(`0x${kind === "key" ? 0 : 1}${hash("sha256", name).slice(0, 14)}`);
     const owner = handle.toString(16).padStart(16, "0");
     try {

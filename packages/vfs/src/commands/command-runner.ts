@@ -12,6 +12,7 @@ import type { ApplyContext, ClientCommand, Inode, Moment, Write } from "@cfs/nam
 import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import { NotLeased } from "../leases/leases.ts";
+import { LockGuard } from "../operations/lock-guard.ts";
 import { noteName, noteSeen } from "../outages/basis.ts";
 import type { Basis, GrowingBasis, SeenInode } from "../outages/basis.ts";
 import type { Remote } from "../remote.ts";
@@ -62,6 +63,7 @@ export class CommandRunner {
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
   readonly #uses: ShardUses;
   readonly order: CrashOrder;
+  readonly lockGuard: LockGuard = new LockGuard();
   /** What the last transaction has waited for. The others of its chain share that wait. */
   #awaitedSeq = 0;
   /** The home shard of the command that runs, and all its shards once it has used another one. */
@@ -192,6 +194,7 @@ export class CommandRunner {
    * names the command.
    */
   apply(plain: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
+    this.lockGuard.check(plain);
     // A late change comes with the home that it had.
     const command = this.#marked(withoutVia(plain));
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);

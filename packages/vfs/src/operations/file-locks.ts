@@ -23,6 +23,7 @@ export class FileLocks {
   #lastKey = 0;
   /** Owners by inode; each with the handles that it set locks through. */
   readonly #owners: Map<InodeNumber, Holder[]> = new Map();
+  onLost: (handle: number) => void = () => {};
 
   constructor(remote: LockService, handOver?: HandOver) {
     this.#remote = remote;
@@ -35,6 +36,7 @@ export class FileLocks {
 
   #change(holder: Holder, state: Holder["state"]): void {
     holder.state = state;
+    if (state === "lost") for (const handle of holder.handles) this.onLost(handle);
     if (this.#shelf !== undefined) keepHolder(this.#shelf, holder);
   }
 

@@ -81,7 +81,7 @@ export class S3Door {
   }
 
   /** It fails with the code that a mount would give. */
-  async #call(method: string, name: S3Request["operation"], { key = "", query = {}, headers = {}, body }: Call): Promise<Reply> {
+  async call(method: string, name: S3Request["operation"], { key = "", query = {}, headers = {}, body }: Call): Promise<Reply> {
     const { mounted, bucket, tenant } = this.#parts;
     const { vfs } = mounted;
     const { ino: root } = await new PathShell(vfs).stat(parentOf(bucket));
@@ -117,40 +117,40 @@ export class S3Door {
   }
 
   async put(key: string, body: Buffer): Promise<void> {
-    await this.#call("PUT", "PutObject", { key, body });
+    await this.call("PUT", "PutObject", { key, body });
   }
 
   /** As clients do, it aborts an upload that has failed. */
   async putInParts(key: string, body: Buffer): Promise<void> {
-    const [uploadId = ""] = fieldsOf(await this.#call("POST", "CreateMultipartUpload", { key }), "UploadId");
+    const [uploadId = ""] = fieldsOf(await this.call("POST", "CreateMultipartUpload", { key }), "UploadId");
     try {
-      const { headers } = await this.#call("PUT", "UploadPart", { key, query: { uploadId, partNumber: "1" }, body });
+      const { headers } = await this.call("PUT", "UploadPart", { key, query: { uploadId, partNumber: "1" }, body });
       const list = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${headers["etag"]}</ETag></Part></CompleteMultipartUpload>`;
-      await this.#call("POST", "CompleteMultipartUpload", { key, query: { uploadId }, body: Buffer.from(list) });
+      await this.call("POST", "CompleteMultipartUpload", { key, query: { uploadId }, body: Buffer.from(list) });
     } catch (reason) {
-      await this.#call("DELETE", "AbortMultipartUpload", { key, query: { uploadId } });
+      await this.call("DELETE", "AbortMultipartUpload", { key, query: { uploadId } });
       throw reason;
     }
   }
 
   async copy(from: string, key: string): Promise<void> {
-    await this.#call("PUT", "CopyObject", { key, headers: { "x-amz-copy-source": `/${nameOf(this.#parts.bucket)}/${from}` } });
+    await this.call("PUT", "CopyObject", { key, headers: { "x-amz-copy-source": `/${nameOf(this.#parts.bucket)}/${from}` } });
   }
 
   async delete(key: string): Promise<void> {
-    await this.#call("DELETE", "DeleteObject", { key });
+    await this.call("DELETE", "DeleteObject", { key });
   }
 
   async get(key: string): Promise<Buffer> {
-    return (await this.#call("GET", "GetObject", { key })).body;
+    return (await this.call("GET", "GetObject", { key })).body;
   }
 
   async keys(): Promise<string[]> {
-    return fieldsOf(await this.#call("GET", "ListObjectsV2", { query: { "list-type": "2" } }), "Key");
+    return fieldsOf(await this.call("GET", "ListObjectsV2", { query: { "list-type": "2" } }), "Key");
   }
 
   async keepVersions(): Promise<void> {
     const body = Buffer.from("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
-    await this.#call("PUT", "PutBucketVersioning", { body });
+    await this.call("PUT", "PutBucketVersioning", { body });
   }
 }
