@@ -61,8 +61,8 @@ test.skipIf(!hasQemu)(
     await first.beginMigration(second);
     await first.expectMigration("completed");
     await first.ask("quit");
-    await second.expectRunning();
     expect(await one.volume("migrate", "db", "--to", "two", "--finish")).toBe("two has the right to write to volume db");
+    await second.expectRunning();
     expect(await metrics()).toMatch(/role="writer"} 1.*cfs_nbd_hand_overs_total{result="done"} 1/s);
     expect(two.log).toContain("the right to write has passed to this gateway");
 
@@ -71,6 +71,7 @@ test.skipIf(!hasQemu)(
     await third.expectMigration("completed");
     two.gateway?.kill("SIGSTOP");
     await third.ask("cont");
+    await one.volume("migrate", "db", "--to", "one", "--finish");
     await third.expectRunning();
     // The old guest now runs too, by mistake.
     await second.ask("cont");
@@ -137,7 +138,9 @@ test("a source that is cut off loses no answered write, and lands no late one", 
   cable.cut();
   const late = source.request(command.write, 0, block(9));
   expect((await target.read(0, 8192))[0]).toBe(2);
-  expect(await target.request(command.write, 8192, block(3))).toBe(0);
+  const first = target.request(command.write, 8192, block(3));
+  await two.api("finish-migration", { name: "db", client: "two" });
+  expect(await first).toBe(0);
   cable.repair();
   expect(await late).not.toBe(0);
   for (const site of [one, two]) await site.qemuIo("db/ro", "read -P 2 0 8k", "read -P 3 8k 8k", "read -P 1 16k 8k");
@@ -170,6 +173,7 @@ test.skipIf(whySkipped("the release") !== null)(
       expect(await refused.request(command.write, 0, block(9))).toBe(5);
       await using target = await begin();
       await old.api("snapshot", { name: "db", snapshot: "s" });
+      await site.api("finish-migration", { name: "db", client: "next" });
       expect(await target.request(command.write, 0, block(3))).toBe(0);
       await expect(TestClient.open(old.port, sourceName)).rejects.toThrow("was detached");
       await expect(old.api("detach", { name: "db" })).rejects.toThrow("next is still connected");

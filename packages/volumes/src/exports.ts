@@ -38,7 +38,7 @@ export interface OpenExport extends ExportInfo {
   resize(sizeBytes: number): Promise<void>;
   /** Ends all connections that share the disk, because it is useless. */
   abandon(reason: CfsError): void;
-  /** The connection ends, so requests that wait for the source of a migration fail. */
+  /** The connection ends, so requests that wait for the end of a migration fail. */
   interrupt(): void;
   /** Call this once, when no request is under way. `isCutOff`: the client did not want to leave. */
   close(isCutOff?: boolean): Promise<void>;

@@ -24,7 +24,7 @@ export interface Migration {
   readonly isOpened: boolean;
   /** The client of the source has not ended its connection. Gateways of 0.4.0 never set it. */
   readonly isSourceThere?: boolean;
-  /** The guest of the target runs, and waits for the source to leave. */
+  /** The guest of the target runs, and waits for the right to write. */
   readonly isTargetRunning?: boolean;
 }
 

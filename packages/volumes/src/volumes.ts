@@ -11,7 +11,7 @@ import { fenced } from "./backend.ts";
 import type { Backend } from "./backend.ts";
 import { Catalog, inUse } from "./catalog.ts";
 import type { VolumeParts } from "./catalog.ts";
-import { beginMigration, cancelMigration, finishMigration, isMoving } from "./migration/migrations.ts";
+import { beginMigration, cancelMigration, finishMigration, isMoving, waitForSource } from "./migration/migrations.ts";
 import { prepareRemoval, rollBack } from "./rollback.ts";
 import {
   checkName,
@@ -199,13 +199,14 @@ export class Volumes {
     });
   }
 
-  /** Lets `client` connect beside the writer. Its first write takes the right to write. */
+  /** Lets `client` connect beside the writer. Its writes wait for `finishMigration`. */
   async migrate(name: string, client: string): Promise<AttachmentInfo> {
     return infoOf(name, { client, isReadOnly: false, key: await beginMigration(this.catalog, name, client) });
   }
 
   /** A source that is still connected needs `isForced`. */
-  finishMigration(name: string, client: string, isForced = false): Promise<VolumeInfo> {
+  async finishMigration(name: string, client: string, isForced = false): Promise<VolumeInfo> {
+    if (!isForced) await waitForSource(this.catalog, name, client);
     return this.catalog.change(name, async (record) => this.#info(await finishMigration(this.catalog, record, client, isForced)));
   }
 

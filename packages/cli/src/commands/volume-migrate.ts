@@ -40,7 +40,7 @@ export function migrateCommand(ui: Ui): Command {
   })
     .argument("<volume>", "its name")
     .requiredOption("--to <client>", "a name for the next writer, such as its host")
-    .option("--finish", "pass the right to write, unless the target has taken it already")
+    .option("--finish", "pass the right to write, after a migration that has succeeded; the guest waits for it")
     .addOption(new Option("--cancel", "leave the right where it is, and end the new export name").conflicts("finish"))
     .option("--force", "with --finish or --cancel: cut off the other side if it is still connected")
     .action((name: string, _flags: unknown, command: Command) => runMigrate(name, command, ui));

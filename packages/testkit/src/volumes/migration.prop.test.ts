@@ -1,6 +1,6 @@
 /**
  * A guest that never flushes moves between two gateways, while they lose their sessions and a
- * cancel races with the hand-over. It must always read what was last answered to it.
+ * command ends the migration. It must always read what was last answered to it.
  */
 import { setImmediate } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
@@ -150,15 +150,11 @@ test.each(seeds)("one side has the right to write, with each answered write and 
     const outage = trial.chance(0.5) ? await trial.loseWrite(from, guest) : null;
     if (trial.chance(0.5)) await trial.verify(target);
 
-    // Mostly the source seems to have left, as in an outage. Otherwise the target waits for the
-    // command.
-    const claimed = vi.spyOn(to.backend, "isClaimed").mockResolvedValue(trial.chance(0.3) && outage === null);
     trial.callsToLoss = below(trial.random, 25);
-    const command = trial.chance(0.7) ? "cancelMigration" : "finishMigration";
+    const command = trial.chance(0.4) ? "cancelMigration" : "finishMigration";
     const racing = Promise.allSettled([trial.dawdle(30).then(() => admin.volumes[command]("db", client, true))]);
     const hasMoved = await trial.dawdle(10).then(() => trial.write(target));
     const [{ status }] = await racing;
-    claimed.mockRestore();
     await trial.endLosses();
     if (command === "cancelMigration") expect(status).toBe(hasMoved ? "rejected" : "fulfilled");
     expect((await admin.volumes.describe("db")).writer === client).toBe(hasMoved);

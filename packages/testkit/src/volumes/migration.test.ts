@@ -37,7 +37,7 @@ const kinds = Object.entries({
   cluster: () => inCluster(),
 });
 
-test.each(kinds)("a guest moves when its source leaves, and back by a command: %s", async (_name, make) => {
+test.each(kinds)("a guest moves when its source has left, and back by force: %s", async (_name, make) => {
   const { one, other, volumes, source, sourceName, target } = await make();
   // QEMU reads the first sector once, and the tables of a format twice.
   expect([await get(target, 512), await get(target)]).toEqual([1, 1]);
@@ -49,6 +49,7 @@ test.each(kinds)("a guest moves when its source leaves, and back by a command: %
   await untilWaiting(other);
   expect(await get(source)).toBe(2);
   await source.close();
+  await volumes.finishMigration("db", "b");
   await writes;
   await expect(one.open(sourceName)).rejects.toThrow("STALE_HANDLE");
   await expect(volumes.cancelMigration("db", "b")).rejects.toThrow("b is the writer");
@@ -74,6 +75,25 @@ test.each(kinds)("a source that is resumed beside its target keeps the disk: %s"
   expect(await refused).toContain("STALE_HANDLE");
   await expect(other.open(targetName)).rejects.toThrow("STALE_HANDLE");
   expect((await other.content("db"))[0]).toBe(3);
+});
+
+test.each(kinds)("a target does not go on behind a resumed source that is killed: %s", async (_name, make) => {
+  const { other, volumes, source, target } = await make();
+  await put(source, 2);
+  await source.close();
+  const refused = put(target, 9).catch(String);
+  await untilWaiting(other);
+  await volumes.cancelMigration("db", "b", true);
+  expect(await refused).toContain("STALE_HANDLE");
+  expect((await other.content("db"))[0]).toBe(2);
+});
+
+test("the end of a migration waits for a source whose gateway is silent", async () => {
+  const { one, volumes } = await moving();
+  const { clock } = volumes.catalog.parts;
+  const endMs = clock.monotonicMs() + 9_000;
+  vi.spyOn(one.backend, "isClaimed").mockImplementation(() => clock.monotonicMs() < endMs);
+  expect(await volumes.finishMigration("db", "b")).toMatchObject({ writer: "b" });
 });
 
 test("a target that waits for its source can leave", async () => {
@@ -114,13 +134,13 @@ test("a second guest that has read old data is refused, and the first goes on", 
 });
 
 test("a write of the source just before the fence also refuses a second guest", async () => {
-  const { other, source, target, targetName } = await inCluster();
-  const open = other.backend.open.bind(other.backend);
-  vi.spyOn(other.backend, "open").mockImplementationOnce((...args) => put(source, 2).then(() => open(...args)));
+  const { other, volumes, source, target, targetName } = await inCluster();
   await get(target);
-  // So the claim of a source looks while its gateway is cut off.
-  vi.spyOn(other.backend, "isClaimed").mockResolvedValue(false);
-  await expect(put(target, 9)).rejects.toThrow("the source has changed");
+  const refused = put(target, 9).catch(String);
+  await untilWaiting(other);
+  await put(source, 2);
+  await volumes.finishMigration("db", "b", true);
+  expect(await refused).toContain("the source has changed");
   await expect(other.open(targetName)).rejects.toThrow("STALE_HANDLE");
   expect((await other.content("db"))[0]).toBe(2);
 });
@@ -138,18 +158,20 @@ test("a target that sleeps in its hand-over neither writes nor fences a later wr
     later.resolve(await one.open((await volumes.attach("db", "c")).exportName));
     return open(...args);
   });
+  await volumes.finishMigration("db", "b");
   await expect(put(target, 9)).rejects.toThrow("detached");
   expect(await get(await later.promise)).toBe(1);
   await put(await later.promise, 2);
 });
 
-test("a guest that only reads takes the right with read 257", async () => {
-  const { one, source, target } = await moving();
+test("a guest that only reads asks for the right with read 257", async () => {
+  const { one, volumes, source, target } = await moving();
   await source.close();
   for (let count = 0; count < 256; count++) await get(target);
-  expect(roles(one)).toBe("target");
-  await get(target);
-  expect(roles(one)).toBe("writer");
+  const reading = get(target);
+  await untilWaiting(one);
+  await volumes.finishMigration("db", "b");
+  expect([await reading, roles(one)]).toEqual([1, "writer"]);
 });
 
 test("a target that leaves cancels the migration, unless the source has left before", async () => {

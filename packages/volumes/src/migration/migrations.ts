@@ -2,7 +2,7 @@
  * The commands around the move of a running client from one host, the source, to a target.
  *
  *     begin ──► preparing ──► ready ──► open ──► the target is the writer
- *                          │         │        └ it writes and the source has left, or finish
+ *                          │         │        └ finish
  *                          │         └ the target connects, which it can do once
  *                          └ the gateway of the source writes through (source-disk.ts)
  *
@@ -16,13 +16,15 @@ import type { Migration, VolumeRecord } from "../volume-record.ts";
 const pollMs = 100;
 /** Gateways read their records once a second, and then have to flush. */
 const pollsMax = 200;
+/** A cluster keeps the claim of a silent gateway for up to 9 s. Each look takes 2 s. */
+const leavingLooksMax = 5;
 
 function refusal(code: "BUSY" | "INVALID" | "TIMED_OUT", text: string, next: string): CfsError {
   return new CfsError(code, text, { details: { next } });
 }
 
 export function isMoving(name: string, { client }: Migration): CfsError {
-  const next = `if the guest runs there: cfs volume migrate ${name} --to ${client} --finish; otherwise use --cancel`;
+  const next = `if the guest has moved, and has not run on the source since: cfs volume migrate ${name} --to ${client} --finish; otherwise use --cancel`;
   return refusal("BUSY", `volume ${name} is moving to ${client}`, next);
 }
 
@@ -31,7 +33,7 @@ export function dropMigration(catalog: Catalog, record: VolumeRecord, { client }
 }
 
 /** The point of no return. The source must be fenced before the target writes. */
-export function handOver(catalog: Catalog, record: VolumeRecord, { client, key, epoch }: Migration): Promise<VolumeRecord> {
+function handOver(catalog: Catalog, record: VolumeRecord, { client, key, epoch }: Migration): Promise<VolumeRecord> {
   return catalog.save(record, { epoch, attachments: [{ client, key, isReadOnly: false }], migration: null }, "handed-over", client);
 }
 
@@ -89,7 +91,18 @@ function isWriter({ attachments: [first] }: VolumeRecord, client: string): boole
   return first?.client === client && !first.isReadOnly;
 }
 
-/** For a target that has not written yet. The caller has the lock of the volume. */
+/**
+ * The guest waits for `finishMigration`, so a source whose gateway hangs must not make that fail.
+ * This holds no lock, because the source needs it to cancel.
+ */
+export async function waitForSource(catalog: Catalog, name: string, client: string): Promise<void> {
+  for (let look = 0; look < leavingLooksMax; look++) {
+    const record = await catalog.get(name);
+    if (migrationTo(record, client)?.isOpened !== true || !(await catalog.staysClaimed(writerClaim(record)))) return;
+  }
+}
+
+/** The only way to the right to write. The caller has the lock of the volume. */
 export async function finishMigration(catalog: Catalog, old: VolumeRecord, client: string, isForced: boolean): Promise<VolumeRecord> {
   if (isWriter(old, client)) return old;
   const { name } = old;

@@ -2,8 +2,9 @@
  * The disk of the target of a migration. It begins as a reader, and asks for the right to write
  * when its client shows that it runs: by a change, or by more reads than `EarlyReads` can keep.
  *
- * It gets the right only when the source has left, or by a command. libvirt can resume a source
- * whose target runs too, and no request of NBD tells its writes from those before the move.
+ * It gets the right only by the command that finishes the migration. libvirt can resume a source
+ * whose target runs too, and no request of NBD tells its writes from those before the move. Nor
+ * does its end. Only the one who has run the migration knows that it has succeeded.
  *
  * Invariant: before its first change, the record names it as the writer, the source is fenced, and
  * its early reads were found current behind that fence.
@@ -14,10 +15,10 @@ import { fenced } from "../backend.ts";
 import type { Disk, Extent } from "../backend.ts";
 import type { Catalog } from "../catalog.ts";
 import { Gate } from "../gate.ts";
-import { migrationOf, writerClaim } from "../volume-record.ts";
+import { migrationOf } from "../volume-record.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { EarlyReads } from "./early-reads.ts";
-import { dropMigration, handOver, isSourcePrepared } from "./migrations.ts";
+import { dropMigration, isSourcePrepared } from "./migrations.ts";
 import type { Writer } from "./source-disk.ts";
 
 export interface HandOverCounts {
@@ -118,28 +119,26 @@ export class TargetDisk implements Disk {
         if (this.#refusal !== null) continue;
         if (this.#isInterrupted) throw new CfsError("IO", `the connection has ended while the source still had volume ${name}`);
         if (pollCount % pollsPerWarning === pollsPerWarning - 1) {
-          const next = `end the guest's old process if it has moved; otherwise stop the guest on ${client}`;
-          logger.warn("the target of a migration waits until the source disconnects", { volume: name, client, next });
+          const next = `if the source has not run since the move: cfs volume migrate ${name} --to ${client} --finish; otherwise stop this guest`;
+          logger.warn("the target of a migration waits for the right to write", { volume: name, client, next });
         }
         await pause(clock, pollMs);
       }
     });
   }
 
-  /** Leaves neither a writer nor a refusal while the source is connected. */
+  /** Leaves neither a writer nor a refusal before the migration is finished. */
   async #attempt(record: VolumeRecord): Promise<void> {
     const { key, image, token, earlierTokens } = this.#target;
     const migration = migrationOf(record);
     if (migration?.key === key) {
-      const isSourceConnected = await this.#catalog.parts.backend.isClaimed(writerClaim(record));
-      if (isSourceConnected && migration.isTargetRunning === true) return;
+      if (migration.isTargetRunning === true) return;
       // A refusal before the fence leaves the source running.
       const isPrepared = await isSourcePrepared(this.#catalog, record, migration);
       if (!isPrepared || !(await this.#reads.areCurrent(this.#reader))) {
         await dropMigration(this.#catalog, record, migration);
         this.#refuse(isPrepared ? staleReads : "the source has opened it again");
-      } else if (isSourceConnected) await this.#catalog.save(record, { migration: { ...migration, isTargetRunning: true } });
-      else await this.#fenceSource(await handOver(this.#catalog, record, migration));
+      } else await this.#catalog.save(record, { migration: { ...migration, isTargetRunning: true } });
     } else if (record.attachments[0]?.key === key) {
       const tokens = await this.#catalog.parts.backend.writerTokens(image);
       if (tokens.every((one) => one === token || earlierTokens.includes(one))) return this.#fenceSource(record);
