@@ -19,6 +19,7 @@ import { AttachedWriter } from "./migration/attached-writer.ts";
 import type { WriterRole } from "./migration/attached-writer.ts";
 import { dropMigration, isMoving } from "./migration/migrations.ts";
 import type { HandOverCounts } from "./migration/target-disk.ts";
+import { mustHavePlainName, withoutPlainClient, withPlainClient } from "./plain-name.ts";
 import { contentOf, hasWriter, migrationOf, mustBeReady, splitName, writerClaim } from "./volume-record.ts";
 import type { VolumeRecord } from "./volume-record.ts";
 import { readOnlyKey } from "./volumes.ts";
@@ -93,14 +94,17 @@ function infoOf(record: VolumeRecord, { name, snapshot, key }: Wanted): ExportIn
 export class Exports {
   readonly handOvers: HandOverCounts = { done: 0, refused: 0 };
   readonly #volumes: Volumes;
+  readonly #machine: string;
   readonly #catalog: Catalog;
   readonly #backend: Backend;
   /** The disks that new connections can join, by the keys of their claims. */
   readonly #disks = new Map<string, SharedDisk>();
   readonly #watch: Periodic;
 
-  constructor(volumes: Volumes) {
+  /** `machine` tells the gateways of a cluster apart, and stays over a restart. */
+  constructor(volumes: Volumes, machine: string = "") {
     this.#volumes = volumes;
+    this.#machine = machine;
     this.#catalog = volumes.catalog;
     this.#backend = volumes.catalog.parts.backend;
     this.#catalog.listeners.add((name, record) => this.#followAll(name, record));
@@ -177,7 +181,8 @@ export class Exports {
     try {
       // Saving fails if a detach has overtaken this process while it was paused.
       const attachments = [{ client: client.name, isReadOnly: false, key: null }];
-      if (wanted.key === null) await this.#catalog.save(record, { epoch, attachments }, "attached", client.name);
+      const plainClients = withPlainClient(record, { place: `${this.#machine} ${client.name}`, image: record.image, epoch });
+      if (wanted.key === null) await this.#catalog.save(record, { epoch, attachments, plainClients }, "attached", client.name);
       else if (migration === null) await this.#catalog.save(record, {});
       else if (migration.key === wanted.key) await this.#catalog.save(record, { migration: { ...migration, isOpened: true } });
       else await dropMigration(this.#catalog, record, migration);
@@ -201,11 +206,7 @@ export class Exports {
     }
     if ((await this.#catalog.lastingAttachments(record)).length > 0)
       throw inUse(record, `read it as ${name}/${readOnlyKey}, or see who has which export name: cfs volume describe ${name}`);
-    if (record.isPlainNameClosed) {
-      throw new CfsError("STALE_HANDLE", `a client that used the name ${name} was detached by force, so this name stays closed`, {
-        details: { next: `get a new export name: cfs volume attach ${name}` },
-      });
-    }
+    mustHavePlainName(record);
   }
 
   async #openDisk(record: VolumeRecord, wanted: Wanted, epoch: number | null): Promise<SharedDisk> {
@@ -272,8 +273,12 @@ export class Exports {
     if (epoch === null || wanted.key !== null) return;
     await this.#backend.exclusive([wanted.name], async () => {
       const record = await this.#catalog.find(wanted.name);
-      if (record?.image === image && hasWriter(record, epoch))
-        await this.#catalog.save(record, { attachments: [] }, "detached", client.name);
+      if (record === null) return;
+      // A command that has waited for this client can come before this note.
+      const fields = isCutOff ? {} : { plainClients: withoutPlainClient(record, image, epoch) };
+      if (record.image === image && hasWriter(record, epoch))
+        await this.#catalog.save(record, { ...fields, attachments: [] }, "detached", client.name);
+      else if (!isCutOff) await this.#catalog.save(record, fields);
     });
   }
 }

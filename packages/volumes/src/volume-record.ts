@@ -28,6 +28,14 @@ export interface Migration {
   readonly isTargetRunning?: boolean;
 }
 
+/** A writer by the plain name that has not ended its connection, with what it has opened. */
+export interface PlainClient {
+  /** The machine of its gateway, and its own address. */
+  readonly place: string;
+  readonly image: string;
+  readonly epoch: number;
+}
+
 export interface SnapshotRecord {
   readonly name: string;
   readonly image: string;
@@ -81,6 +89,8 @@ export interface VolumeRecord {
   readonly migration?: Migration | null;
   /** A client that used the plain name was fenced, and could come back by that name. */
   readonly isPlainNameClosed: boolean;
+  /** Gateways of 0.4.0 keep the field as it is. */
+  readonly plainClients?: readonly PlainClient[];
   readonly snapshots: readonly SnapshotRecord[];
   /** An image that is half made or half removed. The next change of the volume removes it. */
   readonly garbage: string | null;

@@ -27,7 +27,7 @@ export class Bed {
 
   readonly #watches = new Set<() => void>();
 
-  constructor(backend: Backend) {
+  constructor(backend: Backend, machine?: string) {
     const after: Clock["after"] = (delayMs, callback) => {
       if (delayMs < 1_000) return clock.after(delayMs, callback);
       this.#watches.add(callback);
@@ -35,7 +35,7 @@ export class Bed {
     };
     this.backend = backend;
     this.volumes = new Volumes({ ...parts, clock: { ...clock, after }, backend });
-    this.exports = new Exports(this.volumes);
+    this.exports = new Exports(this.volumes, machine);
   }
 
   /** Starts what a gateway does once a second. */
@@ -99,9 +99,9 @@ export async function s3Bed(
   return Object.assign(new Bed(new LocalBackend(chunks, parts.random)), { chunks });
 }
 
-export async function clusterBed(server: MemoryServer): Promise<Bed & { remote: MemoryRemote; vfs: CachedVfs }> {
+export async function clusterBed(server: MemoryServer, machine?: string): Promise<Bed & { remote: MemoryRemote; vfs: CachedVfs }> {
   const remote = server.connect();
   const vfs = new CachedVfs({ ...parts, remote });
   const backend = await ClusterBackend.open({ ...parts, vfs, checkLeases() {} }, "the cluster");
-  return Object.assign(new Bed(backend), { remote, vfs });
+  return Object.assign(new Bed(backend, machine), { remote, vfs });
 }

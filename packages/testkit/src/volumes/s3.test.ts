@@ -82,7 +82,7 @@ test.each(["missing", "damaged"])("uploads go on while an object is %s, and its 
     await bed.chunks.upload();
   }
   const second = await s3Bed(await newDrive(), store, { owner: "second", mayTakeOver: true });
-  const { disk: later } = await second.open("db");
+  const { disk: later } = await second.open((await second.volumes.attach("db", "vm")).exportName);
   expect(await readBytes(later, 4096, 8192)).toEqual(Buffer.alloc(8192, 7));
   await expect(readBytes(later, 0, 8192)).rejects.toThrow(`is ${how}`);
   for (const [key, bytes] of objects) await store.put(key, bytes);
@@ -142,5 +142,6 @@ test("a take-over ends the export name of a guest, which would miss its last wri
   await bed.chunks.upload();
   const second = await s3Bed(await newDrive(), store, { owner: "second", mayTakeOver: true });
   await expect(second.open(exportName)).rejects.toThrow("was detached");
+  await expect(second.open("db")).rejects.toThrow("stays closed");
   await second.open((await second.volumes.attach("db", "vm")).exportName);
 });

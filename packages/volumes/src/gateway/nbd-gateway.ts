@@ -1,5 +1,6 @@
 /** The parts of `cfs gateway nbd`, in the order in which they start. They stop in reverse. */
 import { chmodSync } from "node:fs";
+import { hostname } from "node:os";
 import { addSessionMetrics } from "@cfs/client";
 import type { ConnectedVfs, GatewayCard } from "@cfs/client";
 import type { Address, CallFigures, Logger } from "@cfs/core";
@@ -10,6 +11,7 @@ import { httpApi } from "../api/http-api.ts";
 import { serveNats } from "../api/nats-api.ts";
 import { volumeVerbs } from "../api/verbs.ts";
 import type { CallVerb } from "../api/verbs.ts";
+import { ClusterBackend } from "../cluster/cluster-backend.ts";
 import { Exports } from "../exports.ts";
 import type { NbdSecurity } from "../nbd/connection.ts";
 import { NbdServer } from "../nbd/nbd-server.ts";
@@ -64,7 +66,9 @@ class NbdCard implements GatewayCard {
 
 export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, calls?: CallFigures, card?: NbdCard): NbdServer {
   const meter = calls && new RequestMeter(calls, volumes.catalog.parts.clock);
-  const exports = stack.adopt(new Exports(volumes), (opened) => opened.close());
+  const exports = stack.adopt(new Exports(volumes, volumes.catalog.parts.backend instanceof ClusterBackend ? hostname() : ""), (opened) =>
+    opened.close(),
+  );
   if (card !== undefined) card.exports = exports;
   return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports, meter }), (server) => server.close());
 }

@@ -38,6 +38,8 @@ const negotiationMs = 30_000;
 const farewellMs = 5_000;
 const judgeEveryMs = 5_000;
 const quietMs = 10_000;
+/** The client may still run after these. A reset mostly means that its process has ended. */
+const networkFailures = ["ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH"];
 
 export class Connection {
   readonly #parts: ConnectionParts;
@@ -132,7 +134,8 @@ export class Connection {
     return { socket, refusal: await security.refusal(certificate) };
   }
 
-  readonly #onSocketError = ({ message }: Error): void => {
+  readonly #onSocketError = ({ message, code = "" }: NodeJS.ErrnoException): void => {
+    if (networkFailures.includes(code)) this.#isCutOff = true;
     this.#parts.logger.debug("a connection broke", { client: this.#client, reason: message });
   };
 

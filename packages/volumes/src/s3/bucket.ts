@@ -38,10 +38,14 @@ export function chunkKey(generation: number, number: number): string {
   return `${chunkPrefix}${generation}-${number}`;
 }
 
-/** A take-over can lose writes. A guest that still runs must not connect again and miss them. */
+/**
+ * A take-over can lose writes. A guest that still runs must not connect again and miss them. The
+ * manifest may not know of a guest with the plain name.
+ */
 function withoutWriter(change: Manifest["outline"][number]): Manifest["outline"][number] {
   if (change.type !== "record" || change.record?.phase !== "ready") return change;
-  return { ...change, record: { ...change.record, attachments: change.record.attachments.filter(({ isReadOnly }) => isReadOnly) } };
+  const attachments = change.record.attachments.filter(({ isReadOnly }) => isReadOnly);
+  return { ...change, record: { ...change.record, attachments, isPlainNameClosed: true } };
 }
 
 export class Bucket {
