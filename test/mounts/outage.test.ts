@@ -144,6 +144,24 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     await program.must("while maps[1][9004:9010] != b'theirs': pass");
   });
 
+  test("answers nothing from its caches when its machine wakes", async () => {
+    const { env } = site;
+    const options = env["NODE_OPTIONS"] ?? "";
+    env["NODE_OPTIONS"] = `${options} --import=${new URL("src/suspended-clock.mjs", import.meta.url).href}`;
+    const laptop = await mountFar("sleeper", "--grant", "root").finally(() => (env["NODE_OPTIONS"] = options));
+    using program = await programIn("sleep", laptop);
+    await program.must('put("note", "old"); os.fsync(os.open(".", 0)); open("note").read()');
+    const worker = workerOf(laptop.pid);
+    cable.cut();
+    process.kill(worker, "SIGSTOP");
+    await writeFile(join(near.path, "sleep/note"), "new");
+    const read = program.run('put("seen", open("note").read()); os.fsync(os.open(".", 0))');
+    process.kill(worker, "SIGCONT");
+    await expect.poll(laptop.log, patiently).toContain("dropping all caches");
+    cable.repair();
+    expect([await read, await text("sleep/seen")]).toEqual(["ok", "new"]);
+  });
+
   test("without the grant root keeps a change that conflicts below lost+found, and reports it", async () => {
     const guest = await mountFar("guest");
     using program = await programIn("conflict", guest);

@@ -13,7 +13,7 @@ import type { WorkWatches } from "./work-watch.ts";
 export interface Clock {
   /** Nanoseconds since 1970 as seconds and the rest. */
   wallTime(): { readonly sec: number; readonly nsec: number };
-  /** Milliseconds since some fixed moment, never backwards, with fractions. */
+  /** Milliseconds since some fixed moment, never backwards, with fractions. It counts a suspend. */
   monotonicMs(): number;
   /**
    * Calls back once after `delayMs`; the returned function cancels. Does not keep the process

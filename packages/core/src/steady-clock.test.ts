@@ -21,6 +21,18 @@ describe("a steady clock", () => {
     expect([timer.isDone, clock.wallTime()]).toEqual([true, { sec: 1_700_000_008, nsec: 0 }]);
   });
 
+  it("reports a gap once, at its next beat", async () => {
+    const machine = new ManualClock();
+    using clock = new SteadyClock(machine);
+    let gapCount = 0;
+    clock.onGap = () => gapCount++;
+    await machine.run(2_000);
+    expect(gapCount).toBe(0);
+    machine.advance(60_000);
+    await machine.run(2_000);
+    expect(gapCount).toBe(1);
+  });
+
   it("counts no more than a step of the time in which the process stood still", async () => {
     const machine = new ManualClock();
     using clock = new SteadyClock(machine);

@@ -29,6 +29,9 @@ export class SteadyClock implements Clock, Disposable {
   #lostMs = 0;
   #isStopped = false;
   #cancelBeat: () => void = () => undefined;
+  #lostAtBeatMs = 0;
+  /** Called at the first beat after time that has not counted. */
+  onGap: () => void = () => undefined;
 
   /** Beats until it is closed. `isPatient`: late beats stretch the time limits. */
   constructor(clock: Clock, { isPatient = false, isWatched = false }: { readonly isPatient?: boolean; readonly isWatched?: boolean } = {}) {
@@ -41,6 +44,9 @@ export class SteadyClock implements Clock, Disposable {
   #beat(): void {
     this.#look();
     this.#cancelBeat = this.#clock.after(beatMs, () => this.#beat(), "loose");
+    if (this.#lostAtBeatMs === this.#lostMs) return;
+    this.#lostAtBeatMs = this.#lostMs;
+    this.onGap();
   }
 
   #look(): void {

@@ -4,9 +4,11 @@
  */
 import { randomFillSync } from "node:crypto";
 import { writeSync } from "node:fs";
+import { uptime } from "node:os";
 import { looseDelayMs } from "./loose-delay.ts";
 import type { Clock, LogFields, Logger, Random } from "./ports.ts";
 import { jsonText } from "./shown-text.ts";
+import { SleepCounter } from "./sleep-counter.ts";
 
 type Time = ReturnType<Clock["wallTime"]>;
 
@@ -22,11 +24,15 @@ function timerMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n) + 37 * process.pid;
 }
 
+/** All clocks of a process share it, so they agree. */
+let sleeps: SleepCounter | null = null;
+
 /** `wallTime`: what files are stamped with, by processes that do so (fileTime of @cfs/native). */
 export function systemClock(wallTime: () => Time = dateTime): Clock {
+  const counter = (sleeps ??= new SleepCounter({ awakeMs: () => performance.now(), wallMs: () => Date.now(), uptimeMs: () => 1000 * uptime() }));
   return {
     wallTime,
-    monotonicMs: () => performance.now(),
+    monotonicMs: () => counter.nowMs(),
     after: (delayMs, callback, pace) => {
       const timer = setTimeout(callback, pace === "loose" ? looseDelayMs(timerMs(), delayMs) : delayMs);
       timer.unref();

@@ -1,7 +1,7 @@
 /**
  * Until when the leases of a mount count. They end here before any server gives them to others.
  *
- * It uses the clock of the machine, which also runs while the process stands still.
+ * It uses the clock of the machine, which also runs while the process or the machine sleeps.
  */
 import { Patience } from "@cfs/core";
 import type { Clock } from "@cfs/core";
