@@ -3,7 +3,7 @@ import { SleepCounter } from "./sleep-counter.ts";
 
 test("a suspend counts, and a wall clock that is set does not", () => {
   const now = { awakeMs: 5, wallMs: 1.7e12, uptimeMs: 90_000 };
-  const uptimeMs = vi.fn(() => now.uptimeMs);
+  const uptimeMs = vi.fn<() => number>(() => now.uptimeMs);
   const counter = new SleepCounter({ awakeMs: () => now.awakeMs, wallMs: () => now.wallMs, uptimeMs });
   const after = (awakeMs: number, wallMs: number, upMs: number): number => {
     Object.assign(now, { awakeMs: now.awakeMs + awakeMs, wallMs: now.wallMs + wallMs, uptimeMs: now.uptimeMs + upMs });

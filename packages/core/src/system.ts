@@ -29,7 +29,11 @@ let sleeps: SleepCounter | null = null;
 
 /** `wallTime`: what files are stamped with, by processes that do so (fileTime of @cfs/native). */
 export function systemClock(wallTime: () => Time = dateTime): Clock {
-  const counter = (sleeps ??= new SleepCounter({ awakeMs: () => performance.now(), wallMs: () => Date.now(), uptimeMs: () => 1000 * uptime() }));
+  const counter = (sleeps ??= new SleepCounter({
+    awakeMs: () => performance.now(),
+    wallMs: () => Date.now(),
+    uptimeMs: () => 1000 * uptime(),
+  }));
   return {
     wallTime,
     monotonicMs: () => counter.nowMs(),

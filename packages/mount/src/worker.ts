@@ -85,8 +85,7 @@ export async function startWorker(
     },
   );
   const { vfs, remote } = connected;
-  // After a suspend of the machine, the kernel answers from its caches and sends no request.
-  clock.onGap = () => remote.checkLeases();
+  clock.onGap = () => remote.checkLeases(); // After a suspend the kernel trusts its caches, and asks nothing.
   const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
   const { shown, browsing, passthrough } = await shownVfs(connected, clock, config, supervision?.handOver);
   const [device, kept] = [takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true }), takeOver?.requests];

@@ -122,8 +122,6 @@ export abstract class VfsAssembly {
     const seals = new Seals(entries);
     const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
-    this.lockGuard = commands.lockGuard;
-    locks.onLost = (handle) => this.lockGuard.lose(handle);
     const runs = new WriteRuns({ remote, attempts, commands, durability, pool });
     const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
     const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);
@@ -139,7 +137,7 @@ export abstract class VfsAssembly {
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks, rootFiles });
     const forgetting = (this.forgetting = { remote, state, durability, references, entries, leases, clock, ...toKernel });
     [this.remote, this.options, this.tree, this.content] = [remote, options, tree, content];
-    [this.durability, this.fetcher, this.pool] = [durability, fetcher, pool];
+    [this.durability, this.fetcher, this.pool, this.lockGuard] = [durability, fetcher, pool, commands.lockGuard];
     this.recentStatistics = new RecentStatistics({ remote, durability, clock });
     this.openFiles = new OpenFiles(
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock, handOver },
@@ -188,6 +186,7 @@ export abstract class VfsAssembly {
     this.references.onClosed = (ino) => this.remote.closed(ino);
     this.references.inherit();
     this.stakes.inherit(this.entries.openForWriting);
+    this.locks.onLost = (handle) => this.lockGuard.lose(handle);
     this.durability.onWait = () => this.remote.hurry();
     this.lazyAtimes.onDue = () => {
       this.content

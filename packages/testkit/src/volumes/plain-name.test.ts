@@ -42,5 +42,5 @@ test.each(Object.entries(meanwhile))("a client that leaves by itself keeps the n
   const exclusive = one.backend.exclusive.bind(one.backend);
   vi.spyOn(one.backend, "exclusive").mockImplementationOnce((...args) => change(other).then(() => exclusive(...args)));
   await guest.close();
-  await one.open("db");
+  await expect(one.open("db")).resolves.toMatchObject({ sizeBytes: 8192 });
 });

@@ -134,7 +134,10 @@ export class FileContent {
     this.#lazyAtimes = parts.lazyAtimes;
     this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
     this.#options = options;
-    this.latePages = new LatePages({ ...parts, writeCopy: (...what) => this.writeBytes(...what, false, true) });
+    this.latePages = new LatePages({
+      ...parts,
+      writeCopy: (copy, offsetBytes, bytes, owner) => this.writeBytes(copy, offsetBytes, bytes, { ...owner, pid: 0 }, false, true),
+    });
     this.mapped = new MappedWrites(
       {
         ...parts,

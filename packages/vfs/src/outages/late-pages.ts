@@ -1,8 +1,9 @@
 /**
  * Dirty pages that the kernel still has when all leases end, in an outage or with a worker.
  *
- * The kernel writes whole pages back, and nothing is left to tell which bytes a program has changed.
- * So such a page is a late change of its file. Its basis is the inode as this mount last saw it.
+ * The kernel writes whole pages back, and nothing is left to tell which bytes a program has
+ * changed. So such a page is a late change of its file. Its basis is the inode as this mount last
+ * saw it.
  * Invariant: a late page is stored in its file only if no other mount has changed that file since.
  */
 import { CfsError } from "@cfs/core";

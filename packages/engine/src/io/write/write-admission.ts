@@ -97,7 +97,9 @@ export class WriteAdmission {
     return true;
   }
 
-  /** For writes that must not fail. False after a pause, if the lent part of the reserve is used. */
+  /**
+   * For writes that must not fail. False after a pause, if the lent part of the reserve is used.
+   */
   async awaitReserve(bytes: number): Promise<boolean> {
     if (this.#parts.capacity.lendableBytes >= bytes) return true;
     await pause(this.#parts.clock, lookMs);

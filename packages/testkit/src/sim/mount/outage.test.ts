@@ -233,7 +233,7 @@ describe.each(["during", "after"])("dirty pages that the kernel writes back %s a
     vfs.onInvalidate = (what, done) => {
       if (what.kind !== "inode") return done?.();
       dropped ??= (when === "after" ? isBack.promise : Promise.resolve()).then(writeBack);
-      dropped.then(done, done);
+      dropped.finally(done).catch(() => undefined); // The test awaits it.
     };
     crowd.cutOff(mount);
     await run(() => vfs.write(handle, large.length, Buffer.from("own"), plain));
