@@ -215,8 +215,8 @@ async function withHangingLeader(
 
 test("the gate counts a payload only where it is durable, the leader's own too", async () => {
   expect(await withHangingLeader(standardRules)).toEqual({ holders: 1, entries: 1, isAnswered: false });
-  // The wrong rule gives the entry to a third node, while one node has its payload.
-  expect(await withHangingLeader(driverRulesWithBug("countPayloadBeforeDurable"))).toMatchObject({ holders: 1, entries: 2 });
+  // The wrong rule would give the entry to a third node, while one node has its payload.
+  await expect(withHangingLeader(driverRulesWithBug("countPayloadBeforeDurable"))).rejects.toThrow("each majority has a durable copy");
 });
 
 test("a payload is on the leader and one other node, and a new leader can give it to everybody who needs it", async () => {

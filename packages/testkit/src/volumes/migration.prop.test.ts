@@ -120,7 +120,11 @@ async function prepare(trial: Trial, admin: Gateway, from: Gateway, guest: OpenE
     expect(await late).toBe(true);
   }
   await tickUntil(async () => (await admin.volumes.describe("db")).isWriterConnected);
-  const beginning = admin.volumes.migrate("db", client);
+  const begin = (): ReturnType<typeof admin.volumes.migrate> => admin.volumes.migrate("db", client);
+  // A gateway that has lost its lock can overtake the command, which then says "try again".
+  const beginning = begin().catch((reason: unknown) =>
+    CfsError.from(reason).code === "AGAIN" ? begin() : Promise.reject(CfsError.from(reason)),
+  );
   while ((await admin.volumes.describe("db")).migration === null) await setImmediate();
   const writing = trial.chance(0.5) && trial.dawdle(10).then(() => trial.write(guest));
   trial.callsToLoss = below(trial.random, 30);

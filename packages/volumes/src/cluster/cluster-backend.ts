@@ -92,6 +92,8 @@ export class ClusterBackend implements Backend {
     const { name, version } = record;
     const overtaken = new CfsError("AGAIN", `another command has changed volume ${name} meanwhile`, { details: { next: "try again" } });
     await using file = await this.#files.open(`records/${name}`, version === 1 ? "create" : "write");
+    // An outage may have undone the removal of an old version. That error is not of this save.
+    await unless(["IO"], () => this.#vfs.sync(file.handle, false));
     const old = await this.load(name);
     if ((old?.version ?? 0) !== version - 1 || identityOf(old ?? record) !== identityOf(record)) throw overtaken;
     const bytes = Buffer.from(JSON.stringify(record));
