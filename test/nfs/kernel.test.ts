@@ -207,6 +207,24 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     }
   });
 
+  test("gets EIO under an NLM lock that it could not reclaim, also after a second restart", async () => {
+    const [guest, path] = [guests[3], join(site.base, "files/unclaimed")];
+    const write = "for file in 8 9; do echo mine | dd conv=fsync status=none >&$file && echo ok; done";
+    await guest.must(`mkfifo /tmp/again /tmp/outcome; exec 8>/mnt/directory/claimed 9>/mnt/directory/unclaimed; flock 8; flock 9
+      { for round in 1 2; do cat /tmp/again >/dev/null; { ${write}; } >/tmp/outcome 2>&1; done; } &`);
+    await gateway.stop("SIGKILL");
+    const take = `import fcntl, signal; file = open("${path}", "w"); fcntl.lockf(file, fcntl.LOCK_EX); print(flush=True); signal.pause()`;
+    const local = await site.service(["python3", "-c", take], 0);
+    for (let round = 1; round <= 2; round++) {
+      await gateway.crash();
+      await release(guest, "again");
+      expect(await guest.must("cat /tmp/outcome")).toMatch(/^ok\n.*Input\/output error\n$/);
+      await local.stop();
+    }
+    await guest.must("cd /mnt/directory; { flock 9; echo again >&9; } 9>>unclaimed");
+    expect(readFileSync(path, "utf8")).toBe("again\n");
+  });
+
   test("can mount a share inside its own directory", async () => {
     const cfs = [process.execPath, ...programArguments([])].join(" ");
     const script = `mkdir -p own/inside; mkfifo ready; ${cfs} gateway nfs own --listen 12049 --json >ready & read <ready

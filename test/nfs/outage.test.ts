@@ -75,6 +75,7 @@ test("clients go on with their writes and locks, and get errors for what others 
   expect([await far.commit(kept), await far.status("COMMIT", both, 0n, 0)]).toEqual([verifier, "IO"]);
   expect(await waiting).not.toContain("OK");
   expect(await far.status("WRITE", taken, 0n, 4, 2, "mine")).toBe("IO");
+  expect(await far.status("READ", taken, 0n, 4)).toBe("IO");
   expect(await Promise.all([kept, taken, both].map((file) => near.read(file)))).toEqual(["late", "theirs", "theirs"]);
   expect([await lock(near, kept), await lock(near, kept4)]).toEqual([denied, denied]);
   expect((await session.run(kept4, op.write, keptState, 0n, 2, "mine")).status).toBe("OK");

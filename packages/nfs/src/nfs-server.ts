@@ -133,10 +133,11 @@ export class NfsServer {
       every(1000, () => this.#rpc.tick(hasSeveralTrees)),
       every(1000, () => clients.tick()),
       every(1000, () => locks.grace.tick()),
+      every(1000, () => locks.lost.tick()),
       every(1000, () => monitor.notifyClients()),
       every(1000, () => records.keeper?.keep(locks) ?? "done"),
       every(250, () => waiters.retry()),
-      every(5000, () => locks.forgetIdleClients()),
+      every(5000, () => locks.updateRecords()),
     ];
   }
 
@@ -191,6 +192,7 @@ export class NfsServer {
     for (const { address, sessions } of this.#clients.clients.values()) rowOf(address).sessions += sessions.size;
     for (const [key, count] of this.#locks.counts())
       rowOf((nlmClientOf(key) ?? this.#clients.withKey(key)[0])?.address ?? "").locks += count;
+    for (const { client } of this.#locks.lost.records) rowOf(nlmClientOf(client)?.address ?? "");
     for (const { address, path } of this.#mount.mounts) rows.get(address)?.mounts.push(Buffer.from(path, "latin1").toString());
     return {
       clients: [...rows.values()],
@@ -206,7 +208,7 @@ export class NfsServer {
   async disconnect(address: string): Promise<void> {
     for (const connection of this.#rpc.connections) if (connection.peer.address === address) connection.close();
     for (const client of [...this.#clients.clients.values()]) if (client.address === address) await this.#clients.remove(client);
-    for (const key of this.#locks.counts().keys()) if (nlmClientOf(key)?.address === address) await this.#locks.drop(key);
+    for (const key of this.#locks.clients) if (nlmClientOf(key)?.address === address) await this.#locks.takeAway(key);
   }
 
   async close(): Promise<void> {

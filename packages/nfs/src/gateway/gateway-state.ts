@@ -9,6 +9,7 @@ import { existsSync } from "node:fs";
 import { link, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CfsError, syncPath } from "@cfs/core";
+import { decodeFileRecord } from "../locks/file-record-format.ts";
 import type { LockRecords } from "../locks/grace.ts";
 import { nlmClientOf } from "../locks/status-monitor.ts";
 
@@ -47,7 +48,7 @@ export async function openLockRecords(directory: string, port: number): Promise<
   const save = (clients: readonly string[]): Promise<void> =>
     writeWhole(path, JSON.stringify({ startCount, clients }), rename).catch((reason: unknown) => Promise.reject(CfsError.from(reason)));
   // Without clients to notify, a gateway can start on a full disk.
-  if (earlier.clients.some((key) => nlmClientOf(key) !== null)) await save(earlier.clients);
+  if (earlier.clients.some((key) => nlmClientOf(decodeFileRecord(key)?.client ?? key) !== null)) await save(earlier.clients);
   return { startCount, clients: earlier.clients, save };
 }
 

@@ -3,11 +3,12 @@
  * be it: one serves, and the others wait. To a client, a takeover is a restart of its server.
  *
  * Records: "name" for EXCHANGE_ID; "starts" in decimal; "c" + its key in UTF-8 for each client that
- * may reclaim.
+ * may reclaim, and for each record of `file-record-format.ts`.
  */
 import { randomBytes } from "node:crypto";
 import { CfsError, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { allFiles, decodeFileRecord, encodeFileRecord } from "../locks/file-record-format.ts";
 import type { LockRecords } from "../locks/grace.ts";
 import { nlmClientOf } from "../locks/status-monitor.ts";
 import { ClusterKv } from "../store/cluster-kv.ts";
@@ -56,12 +57,19 @@ export async function takeService(
   const keeper = new LockReservation(place, clock, { service, startCount, keepSeconds: Math.max(60, 2 * leaseSeconds) });
   await keeper.inherit(() => {
     logger.warn("no gateway took over in time, so others may have had the locks of the clients", { service });
-    // NLM cannot report a loss to a program, so its clients had better take their locks again.
-    clients = clients.filter((key) => nlmClientOf(key) !== null);
+    clients = afterLapse(clients);
     return list.write(clients);
   });
   owner.defer(watch(parts, kv, service));
   return { serverName, records: { startCount, clients, keeper, save: (keys) => list.save(keys) } };
+}
+
+/** Nobody may reclaim. The files of NFSv3 machines stay, which a gateway of 0.4.0 did not name. */
+export function afterLapse(keys: readonly string[]): string[] {
+  const records = keys.flatMap((key) => decodeFileRecord(key) ?? []);
+  const named = new Set(records.map(({ client }) => client));
+  const unnamed = keys.filter((key) => nlmClientOf(key) !== null && !named.has(key));
+  return [...records, ...unnamed.map((client) => ({ file: allFiles, client }))].map(encodeFileRecord);
 }
 
 async function whenFree({ place, clock, logger, signal }: ServiceParts, service: string): Promise<ClusterKv> {

@@ -7,6 +7,8 @@
  */
 import { Serial } from "@cfs/core";
 import type { FileId } from "../shares/file-tree.ts";
+import { decodeFileRecord } from "./file-record-format.ts";
+import type { FileRecord } from "./file-record-format.ts";
 
 export interface LockedFiles {
   readonly fileIds: readonly FileId[];
@@ -23,7 +25,7 @@ export interface LockKeeper {
 export interface LockRecords {
   /** It is higher than at any earlier start that gave a lock. */
   readonly startCount: number;
-  /** The clients that had locks or open files when it stopped. */
+  /** The clients that had locks or open files when it stopped, and `file-record-format.ts`. */
   readonly clients: readonly string[];
   readonly keeper?: LockKeeper;
   save(clients: readonly string[]): Promise<void>;
@@ -33,6 +35,8 @@ const stretchMax = 3;
 
 export class Grace {
   readonly awaited: Set<string>;
+  /** From before the restart. */
+  readonly files: readonly FileRecord[];
   readonly #records: LockRecords;
   readonly #current = new Map<string, Promise<void>>();
   readonly #saves = new Serial();
@@ -41,16 +45,24 @@ export class Grace {
   readonly #stepSeconds: number;
   readonly #usualEndSec: number;
   #ageSec = 0;
+  /** A save that waits for its turn. */
+  #nextSave: Promise<void> | null = null;
 
   constructor(records: LockRecords, seconds: number) {
     this.#records = records;
-    this.awaited = new Set(records.clients);
+    this.awaited = new Set(records.clients.filter((key) => decodeFileRecord(key) === null));
+    this.files = records.clients.flatMap((key) => decodeFileRecord(key) ?? []);
+    for (const key of records.clients) if (!this.awaited.has(key)) this.#current.set(key, Promise.resolve());
     this.#usualEndSec = seconds;
     this.#stepSeconds = Math.ceil(seconds / 2);
   }
 
   get keeper(): LockKeeper | undefined {
     return this.#records.keeper;
+  }
+
+  get usualSeconds(): number {
+    return this.#usualEndSec;
   }
 
   get secondsLeft(): number {
@@ -67,6 +79,10 @@ export class Grace {
     if (!this.awaited.has(client)) return false;
     this.#reclaiming.set(client, this.#ageSec + 1 + this.#stepSeconds);
     return true;
+  }
+
+  has(key: string): boolean {
+    return this.#current.has(key);
   }
 
   /** Resolves when the client is recorded, and every removal before it. */
@@ -102,6 +118,11 @@ export class Grace {
   }
 
   #save(): Promise<void> {
-    return this.#saves.run(() => this.#records.save([...new Set([...this.awaited, ...this.#current.keys()])]));
+    return (this.#nextSave ??= this.#saves.run(async () => {
+      // The changes of this turn share one write.
+      await Promise.resolve();
+      this.#nextSave = null;
+      await this.#records.save([...new Set([...this.awaited, ...this.#current.keys()])]);
+    }));
   }
 }

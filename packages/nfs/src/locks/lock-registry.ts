@@ -1,15 +1,19 @@
 /**
  * The locks of all NFS clients. The tree of a share decides conflicts. The registry knows who has
- * what, so that it can release the locks of a client, and can refuse the writes of a client that
- * has lost one.
+ * what, so that it can release the locks of a client, and can refuse the reads and writes of a
+ * client that has lost one.
  */
 import { lockEndMax, overlaps, posixLockEndMax, Serial, withRange } from "@cfs/core";
 import type { LockedRange, Logger } from "@cfs/core";
+import type { Peer } from "../rpc/dispatcher.ts";
 import type { ByteLock, FileId, OwnerLocks } from "../shares/file-tree.ts";
 import type { Share } from "../shares/share.ts";
 import type { Located } from "../shares/share-table.ts";
 import { refusal } from "../status.ts";
+import { allFiles, encodeFileRecord } from "./file-record-format.ts";
 import type { Grace, LockedFiles } from "./grace.ts";
+import { fileKey, lostLockOf, LostLocks } from "./lost-locks.ts";
+import { isNlmClientAt, nlmClientOf } from "./status-monitor.ts";
 
 export interface LockOwner extends Located {
   readonly client: string;
@@ -30,6 +34,10 @@ interface Holder {
 
 export const wholeFile: ByteLock = { type: "read", begin: 0n, end: lockEndMax };
 const rangesMax = 4096;
+/** Each costs a write. After so many, a machine is recorded for all files until the next update. */
+const newFilesMax = 16;
+/** An update names the files of so many holders, because each write has the whole list. */
+const namedFilesMax = 4096;
 
 /** A length of 0 reaches to the end, and so does one that passes it. */
 export function lockOf(isWrite: boolean, begin: bigint, length: bigint): ByteLock {
@@ -45,8 +53,13 @@ export function keyOf({ share, id, client, name }: LockOwner): string {
   return JSON.stringify([share.tag, id, client, name]);
 }
 
+function heldRecord(owner: LockOwner, file = fileKey(owner)): string {
+  return encodeFileRecord({ file, client: owner.client });
+}
+
 export class LockRegistry implements LockedFiles {
   readonly grace: Grace;
+  readonly lost: LostLocks;
   onReleased: (file: Located) => void = () => undefined;
   /** These stay recorded without a lock. */
   clientsWithOpenFiles: () => readonly string[] = () => [];
@@ -56,10 +69,14 @@ export class LockRegistry implements LockedFiles {
   /** The same holders, by the id of their file. */
   readonly #byFile = new Map<string, Set<Holder>>();
   readonly #queues = new Map<Share, Serial>();
+  /** By client, since the last update of the records. */
+  readonly #newFileCounts = new Map<string, number>();
   #isClosing = false;
+  #isClosed = false;
 
   constructor(grace: Grace, logger: Logger, holdersMax: number) {
     this.grace = grace;
+    this.lost = new LostLocks(grace.files, grace.usualSeconds);
     this.#logger = logger;
     this.#holdersMax = holdersMax;
   }
@@ -70,6 +87,11 @@ export class LockRegistry implements LockedFiles {
 
   get isChangingHands(): boolean {
     return this.#isClosing || this.grace.secondsLeft > 0;
+  }
+
+  /** Those that have a lock, or may trust one. */
+  get clients(): Set<string> {
+    return new Set([...this.counts().keys(), ...this.lost.records.map(({ client }) => client)]);
   }
 
   /** How many ranges each client has locked. */
@@ -94,13 +116,27 @@ export class LockRegistry implements LockedFiles {
     return this.lostOn(owner).some(({ client, name }) => client === owner.client && name === owner.name);
   }
 
+  /** A call of NFSv3 does not name its process, so a lost lock keeps its whole machine out. */
+  mustHaveNlmLocks(file: Located, peer: Peer): void {
+    const state = this.lostOn(file).some(({ client }) => isNlmClientAt(client, peer)) ? "lost" : this.lost.stateOf(file, peer);
+    if (state === null) return;
+    if (state === "awaited") throw refusal("DELAY");
+    const [message, cure] =
+      state === "lost"
+        ? ["a client gets errors for a file on which it has lost a lock", "end the program that had the lock"]
+        : ["a client gets errors for a file that it had locked before the restart", "let the gateway reach its rpc.statd"];
+    const next = `${cure}; or, if no such program runs any more: cfs gateway nfs disconnect ${peer.address}`;
+    this.#logger.error(message, { client: peer.address, share: file.share.options.name, next });
+    throw refusal("IO");
+  }
+
   /** Returns the lock that is in the way, or null if the owner has got its lock. */
   async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<Conflict | null> {
     if (isReclaim && !this.grace.admitReclaim(owner.client)) throw refusal("NO_GRACE");
     if (!isReclaim && this.grace.secondsLeft > 0) throw refusal("GRACE");
     return this.#with(owner, async (holder) => {
       if (holder.ranges.length >= rangesMax) throw this.#tooMany(owner, `${rangesMax} ranges of one process in one file`);
-      await this.grace.remember(owner.client);
+      await this.#remember(owner);
       await this.grace.keeper?.keep(this, owner.id);
       const beyond = this.#conflictBeyondPosix(holder, lock);
       if (beyond !== null) return beyond;
@@ -108,6 +144,33 @@ export class LockRegistry implements LockedFiles {
       holder.ranges = withRange(holder.ranges, lock, { ...lock, pid });
       return null;
     });
+  }
+
+  async #remember(owner: LockOwner): Promise<void> {
+    const { client } = owner;
+    if (nlmClientOf(client) === null) return this.grace.remember(client);
+    this.lost.noteCall(client);
+    let record = this.#recordOf(owner);
+    if (!this.grace.has(record)) {
+      const count = (this.#newFileCounts.get(client) ?? 0) + 1;
+      this.#newFileCounts.set(client, count);
+      if (count <= newFilesMax) record = heldRecord(owner);
+    }
+    await this.#rememberAll([record, ...this.#ifMayReclaim(client)]);
+  }
+
+  #recordOf(owner: LockOwner): string {
+    const named = heldRecord(owner);
+    return this.grace.has(named) ? named : heldRecord(owner, allFiles);
+  }
+
+  /** A machine that has missed a grace period would also reclaim its locks from before that. */
+  #ifMayReclaim(client: string): string[] {
+    return this.lost.isUnheard(client) ? [] : [client];
+  }
+
+  async #rememberAll(keys: readonly string[]): Promise<void> {
+    await Promise.all(keys.map((key) => this.grace.remember(key)));
   }
 
   async test(owner: LockOwner, lock: ByteLock): Promise<Conflict | null> {
@@ -156,9 +219,33 @@ export class LockRegistry implements LockedFiles {
     await Promise.all([this.grace.keepOnly((other) => other !== client), ...owners.map((owner) => this.unlock(owner, wholeFile))]);
   }
 
-  forgetIdleClients(): Promise<void> {
-    const kept = new Set([...this.counts().keys(), ...this.clientsWithOpenFiles()]);
-    return this.grace.keepOnly((client) => kept.has(client));
+  /** As `drop`, for an NFSv3 machine whose programs may still run. It forgets earlier losses. */
+  async takeAway(client: string): Promise<void> {
+    this.lost.forget(client);
+    for (const { owner, ranges } of this.#holders.values())
+      if (owner.client === client) for (const range of ranges) this.lost.add(lostLockOf(owner, range));
+    await this.drop(client);
+    await this.updateRecords();
+  }
+
+  /** Records what NFSv3 machines hold and have lost, and removes the records that nobody needs. */
+  async updateRecords(): Promise<void> {
+    const holders = (): Holder[] => [...this.#holders.values()].filter(({ owner }) => nlmClientOf(owner.client) !== null);
+    const unheld = (): string[] => {
+      const lost = holders().flatMap(({ owner, locks, ranges }) =>
+        locks.isLost === true ? ranges.map((one) => lostLockOf(owner, one)) : [],
+      );
+      return [...this.lost.records, ...lost].map(encodeFileRecord);
+    };
+    const owners = holders().map(({ owner }) => owner);
+    const clients = [...new Set(owners.map(({ client }) => client))].flatMap((client) => this.#ifMayReclaim(client));
+    const named = owners.slice(0, namedFilesMax).map((owner) => heldRecord(owner));
+    await this.#rememberAll([...unheld(), ...clients, ...named]);
+    if (this.#isClosed) return;
+    this.#newFileCounts.clear();
+    const held = holders().map(({ owner }) => this.#recordOf(owner));
+    const kept = new Set([...this.counts().keys(), ...this.clientsWithOpenFiles(), ...held, ...unheld()]);
+    await this.grace.keepOnly((key) => kept.has(key));
   }
 
   /** A client of NFSv4 can only report this as a full disk. */
@@ -202,7 +289,8 @@ export class LockRegistry implements LockedFiles {
     if (this.#isClosing) return;
     this.#isClosing = true;
     await this.grace.keeper?.keep(this);
-    await this.forgetIdleClients();
+    await this.updateRecords();
+    this.#isClosed = true;
     const holders = [...this.#holders.values()];
     this.#holders.clear();
     this.#byFile.clear();

@@ -12,7 +12,11 @@ test("waits for no answer to a result, and keeps only the newest connections", a
   connect.mockImplementation(() => Promise.resolve({ call, [Symbol.dispose]: dispose } as unknown as RpcClient));
   onTestFinished(() => connect.mockRestore());
   const shares = { list: [{ allows: () => true }], locate: () => ({}) };
-  const { procedures } = nlmProgram({ shares, locks: { unlock: () => undefined }, logger: silentLogger } as unknown as NlmParts);
+  const { procedures } = nlmProgram({
+    shares,
+    locks: { unlock: () => undefined, isLost: () => false, lost: { unlock: () => false } },
+    logger: silentLogger,
+  } as unknown as NlmParts);
   const request = new XdrWriter().string("cookie").string("host").string("file").string("").u32(1).u64(0).u64(0).text();
   const peer = { address: "127.0.0.1", port: 1, localAddress: null };
   for (let count = 0; count < 70; count++) {

@@ -6,12 +6,14 @@ import { programs } from "../rpc/message-format.ts";
 import { RpcClient } from "../rpc/rpc-client.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { mayRead, mayWrite } from "../shares/file-tree.ts";
+import type { ByteLock } from "../shares/file-tree.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import { statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { lockOf } from "./lock-registry.ts";
 import type { LockRegistry } from "./lock-registry.ts";
 import type { LockWaiters, NlmRequest } from "./lock-waiters.ts";
+import { lostLockOf } from "./lost-locks.ts";
 import { hostBytesMax, nlmClientKey } from "./status-monitor.ts";
 import type { StatusMonitor } from "./status-monitor.ts";
 
@@ -125,18 +127,42 @@ async function test(parts: NlmParts, call: Call): Promise<NlmStatus> {
 async function lock(parts: NlmParts, call: Call): Promise<NlmStatus> {
   const { args } = call;
   const [waits, request, isReclaim, state] = [args.bool(), readRequest(parts, call, args.bool()), args.bool(), args.u32()];
-  const file = await parts.shares.open(request.handle, call);
-  // Linux reclaims as root, who may be squashed. The registry checks the client instead.
-  if (isReclaim) file.mustBeFile();
-  else await file.mustAllowData(request.lock.type === "write" ? mayWrite : mayRead);
+  if (isReclaim) return parts.locks.lost.whileReclaiming(request.owner.client, () => reclaim(parts, call, request, state));
+  await (await parts.shares.open(request.handle, call)).mustAllowData(request.lock.type === "write" ? mayWrite : mayRead);
   parts.monitor.states.set(request.owner.client, state);
   await parts.waiters.cancel(request);
-  if ((await parts.locks.lock(request.owner, request.lock, isReclaim, request.pid)) === null) return "GRANTED";
-  if (isReclaim) parts.logger.error("a client has lost a lock while the gateway was away", { client: call.peer.address });
-  if (!waits || isReclaim) return "DENIED";
+  if ((await parts.locks.lock(request.owner, request.lock, false, request.pid)) === null) return "GRANTED";
+  if (!waits) return "DENIED";
   if (parts.waiters.wouldDeadlock(request)) return "DEADLOCK";
   parts.waiters.add(request);
   return "BLOCKED";
+}
+
+/** A client tells no program of a failed reclaim, and does not try again. */
+async function reclaim(parts: NlmParts, call: Call, request: ReturnType<typeof readRequest>, state: number): Promise<NlmStatus> {
+  const { locks } = parts;
+  const { owner, lock: wanted } = request;
+  parts.monitor.states.set(owner.client, state);
+  // After a late notice, a machine also reclaims the locks that it has got since the restart.
+  const covers = ({ type, begin, end }: ByteLock): boolean => type === wanted.type && begin <= wanted.begin && wanted.end <= end;
+  let isHeld = locks.grace.secondsLeft === 0 && locks.rangesOf(owner).some(covers);
+  try {
+    if (!isHeld && !locks.lost.has(owner)) {
+      // Linux reclaims as root, who may be squashed. The registry checks the client instead.
+      (await parts.shares.open(request.handle, call)).mustBeFile();
+      await parts.waiters.cancel(request);
+      isHeld = (await locks.lock(owner, wanted, true, request.pid)) === null;
+    }
+    return isHeld ? "GRANTED" : "DENIED";
+  } finally {
+    if (!isHeld) {
+      parts.logger.error("a client has lost a lock while the gateway was away, and gets errors for that file", {
+        client: call.peer.address,
+      });
+      locks.lost.add(lostLockOf(owner, wanted));
+      await locks.updateRecords();
+    }
+  }
 }
 
 async function cancel(parts: NlmParts, call: Call): Promise<NlmStatus> {
@@ -147,6 +173,8 @@ async function cancel(parts: NlmParts, call: Call): Promise<NlmStatus> {
 
 async function unlock(parts: NlmParts, call: Call): Promise<NlmStatus> {
   const request = readRequest(parts, call, false);
+  const wasLost = parts.locks.isLost(request.owner);
   await parts.locks.unlock(request.owner, request.lock);
+  if (parts.locks.lost.unlock(request.owner, request.lock) || wasLost) await parts.locks.updateRecords();
   return "GRANTED";
 }

@@ -70,19 +70,24 @@ export class StatusMonitor implements Program {
   /** A machine can report only its own restart. It may add or leave out its domain. */
   async restarted({ args, peer }: Call): Promise<string> {
     const [name, state] = [args.string(hostBytesMax), args.u32()];
-    for (const key of this.#locks.counts().keys()) {
+    for (const key of this.#locks.clients) {
       const client = nlmClientOf(key);
       if (client?.address !== peer.address || this.states.get(key) === state) continue;
       if (name !== peer.address && client.name.split(".")[0] !== name.split(".")[0]) continue;
       this.#logger.info("a client has restarted; releasing its locks", { client: peer.address });
+      this.#locks.lost.forget(key);
       await this.#locks.drop(key);
+      await this.#locks.updateRecords();
     }
     return "OK";
   }
 
   /** Notifies the clients that do not know of the restart yet. */
   async notifyClients(): Promise<void> {
-    await Promise.all([...this.#locks.grace.awaited].filter((key) => !this.#notified.has(key)).map((key) => this.#notify(key)));
+    const { grace, lost } = this.#locks;
+    await Promise.all(
+      [...new Set([...grace.awaited, ...lost.takeCallers()])].filter((key) => !this.#notified.has(key)).map((key) => this.#notify(key)),
+    );
   }
 
   async #notify(key: string): Promise<void> {
@@ -92,6 +97,7 @@ export class StatusMonitor implements Program {
       using monitor = await RpcClient.connectTo(client.address, client.localAddress, programs.nsm, 1);
       await monitor.call(programs.nsm, 1, notify, new XdrWriter().string(monitor.localAddress).u32(this.#state));
       this.#notified.add(key);
+      this.#locks.lost.heard(key);
     } catch (reason) {
       this.#logger.warn("a client with locks cannot be notified of the restart", { client: client.address, reason: String(reason) });
     }

@@ -1,12 +1,11 @@
 /** The table of NFSv3 procedures, and what each one returns with an error. */
 import type { Awaitable } from "@cfs/vfs";
 import type { LockRegistry } from "../locks/lock-registry.ts";
-import { isNlmClientAt } from "../locks/status-monitor.ts";
 import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
-import { refusal, statusNumbers } from "../status.ts";
+import { statusNumbers } from "../status.ts";
 import { writeAfter, writeChange } from "./attributes.ts";
 import * as v3 from "./procedures.ts";
 
@@ -37,14 +36,11 @@ const table: readonly (readonly [name: string, handler: Handler, ...failure: (ty
   ["COMMIT", v3.commit, writeChange],
 ];
 
-/**
- * NLM cannot tell a client that it has lost a lock, and a call does not name its process. So the
- * whole machine cannot change the file until that process has unlocked or closed it.
- */
+/** NLM cannot tell a client that it has lost a lock, so the use of the file fails. */
 function fenced(handler: Handler, locks: LockRegistry): Handler {
-  if (handler !== v3.write && handler !== v3.setattr) return handler;
+  if (handler !== v3.read && handler !== v3.write && handler !== v3.setattr) return handler;
   return (file, call, shares) => {
-    for (const { client } of locks.lostOn(file)) if (isNlmClientAt(client, call.peer)) throw refusal("IO");
+    locks.mustHaveNlmLocks(file, call.peer);
     return handler(file, call, shares);
   };
 }
