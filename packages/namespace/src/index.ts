@@ -163,7 +163,7 @@ export { inodeDamage, readSound, segmentDamage, skipDamaged, soundSegment } from
 export type { OnDamaged } from "./state/damaged-records.ts";
 export type { DamagedSegment } from "./state/state-scans.ts";
 export { relistVersions } from "./snapshots/lost-versions.ts";
-export { confirmEntries, witnessedEntriesMax } from "./names/entry-witness.ts";
+export { confirmEntries, confirmEntriesEarly, witnessedEntriesMax } from "./names/entry-witness.ts";
 export { blankInode } from "./state/new-inode.ts";
 export { listAllRecords } from "./state/all-records.ts";
 export { directoriesOf, nameIn } from "./names/name-search.ts";

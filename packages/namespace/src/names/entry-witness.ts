@@ -29,8 +29,8 @@ const looks = new WeakMap<Inode, Promise<void> | "done">();
  * they can end at a count of zero, and so shrink the difference.
  */
 export function confirmEntries(shard: WitnessedShard, ino: InodeNumber, whenQuiet?: () => Promise<void>): Promise<void> | null {
-  const inode = shard.state.inode(ino);
-  if (inode?.kind !== "directory" || inode.nlink === 0 || inode.entryCount > witnessedEntriesMax) return null;
+  const inode = witnessed(shard.state, ino);
+  if (inode === null) return null;
   const known = looks.get(inode);
   if (known !== undefined) return known === "done" ? null : known;
   const look = raiseCount(shard, ino, whenQuiet).then(
@@ -42,6 +42,20 @@ export function confirmEntries(shard: WitnessedShard, ino: InodeNumber, whenQuie
   );
   looks.set(inode, look);
   return look;
+}
+
+/** A look ahead of the command, so that many can run at once. It leaves a wrong count alone. */
+export function confirmEntriesEarly(state: KvState, ino: InodeNumber): Promise<void> | null {
+  const inode = witnessed(state, ino);
+  if (inode === null || looks.has(inode)) return null;
+  return uncountedEntries(state, ino).then((count) => {
+    if (count === 0 && !looks.has(inode)) looks.set(inode, "done");
+  });
+}
+
+function witnessed(state: KvState, ino: InodeNumber): Inode | null {
+  const inode = state.inode(ino);
+  return inode?.kind === "directory" && inode.nlink > 0 && inode.entryCount <= witnessedEntriesMax ? inode : null;
 }
 
 async function raiseCount(shard: WitnessedShard, ino: InodeNumber, whenQuiet?: () => Promise<void>): Promise<void> {

@@ -21,7 +21,7 @@ import { Proposals } from "./proposals.ts";
 import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
 import { commandOf, commandsOf } from "./queue-item.ts";
 import type { Item } from "./queue-item.ts";
-import { confirmRemoval } from "./removed-directories.ts";
+import { confirmRemoval, confirmRemovalEarly } from "./removed-directories.ts";
 import { logOf, whenFilesExist } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
@@ -110,7 +110,9 @@ export class CommandQueue {
   }
 
   #load(command: ClientCommand): void {
-    const loading = loadForCommand(this.#parts.shards, command);
+    const { shards } = this.#parts;
+    const look = (): Promise<void> | null => confirmRemovalEarly(shards, command);
+    const loading = loadForCommand(shards, command)?.then(look) ?? look();
     if (loading === null) return;
     const end = (): boolean => this.#loading.delete(command);
     this.#loading.set(command, loading.then(end, end));

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { confirmEntries, shardOf, witnessedEntriesMax } from "@cfs/namespace";
+import { confirmEntries, confirmEntriesEarly, shardOf, witnessedEntriesMax } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
 
@@ -16,13 +16,27 @@ function removedBy({ list }: ShardLogs, command: ClientCommand): { readonly log:
   return log && dirent?.kind === "directory" && list[shardOf(dirent.ino, list.length)] === log ? { log, ino: dirent.ino } : null;
 }
 
+/** When the command arrives. A wait for each one in turn would split the batches of `rm -r`. */
+export function confirmRemovalEarly(shards: ShardLogs, command: ClientCommand): Promise<void> | null {
+  return unlessDamaged(() => {
+    const removed = removedBy(shards, command);
+    return removed && confirmEntriesEarly(removed.log.state, removed.ino);
+  });
+}
+
 /** Null if the command may go. `allApplied` waits for the commands before it. */
 export function confirmRemoval(shards: ShardLogs, command: ClientCommand, allApplied: () => Promise<void>): Promise<void> | null {
-  try {
+  return unlessDamaged(() => {
     const { log, ino } = removedBy(shards, command) ?? {};
     if (log === undefined || ino === undefined) return null;
     if ((log.state.inode(ino)?.entryCount ?? 0) <= witnessedEntriesMax) return confirmEntries(log, ino, allApplied);
     return allApplied().then(() => confirmEntries(log, ino) ?? undefined);
+  });
+}
+
+function unlessDamaged(look: () => Promise<void> | null): Promise<void> | null {
+  try {
+    return look();
   } catch (reason) {
     // The command meets the same record, and reports it.
     if (reason instanceof CfsError) return null;
