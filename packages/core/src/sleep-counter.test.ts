@@ -10,6 +10,6 @@ test("a suspend counts, and a wall clock that is set does not", () => {
     return counter.nowMs();
   };
   expect([after(1_000, 1_000, 1_000), uptimeMs.mock.calls.length]).toEqual([1_005, 1]);
-  expect([after(0, 60_000, 60_000), after(0, 1e6, 10), after(0, -2e6, -20)]).toEqual([61_005, 61_005, 61_005]);
-  expect([after(0, 80, 90), after(0, 80, 80)]).toEqual([61_005, 61_165]);
+  expect([after(1, 60_001, 60_001), after(1, 1e6, 11), after(1, -2e6, -19)]).toEqual([61_006, 61_007, 61_008]);
+  expect([after(1, 81, 91), after(1, 81, 81)]).toEqual([61_009, 61_170]);
 });

@@ -16,6 +16,8 @@ export interface MachineTimes {
 
 /** Well above the 10 ms in which the uptime counts, and well below the margin of a lease. */
 const jumpMs = 100;
+/** Each request of a mount asks for the time, and the wall time costs more than the other. */
+const lookMs = 1;
 
 export class SleepCounter {
   readonly #times: MachineTimes;
@@ -23,6 +25,7 @@ export class SleepCounter {
   #wallAheadMs: number;
   readonly #uptimeAheadMs: number;
   #sleptMs = 0;
+  #nextLookMs = -Infinity;
 
   constructor(times: MachineTimes) {
     this.#times = times;
@@ -32,6 +35,8 @@ export class SleepCounter {
 
   nowMs(): number {
     const awakeMs = this.#times.awakeMs();
+    if (awakeMs < this.#nextLookMs) return awakeMs + this.#sleptMs;
+    this.#nextLookMs = awakeMs + lookMs;
     const wallAheadMs = this.#times.wallMs() - awakeMs;
     if (Math.abs(wallAheadMs - this.#wallAheadMs) > jumpMs) {
       this.#wallAheadMs = wallAheadMs;

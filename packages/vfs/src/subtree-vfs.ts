@@ -76,7 +76,7 @@ function forwarded(vfs: Vfs, top: InodeNumber): Vfs {
 
 /** The same tree, with some methods replaced. */
 export function overridden(vfs: Vfs, methods: Partial<Omit<Vfs, "onInvalidate">>): Vfs {
-  return {
+  const all: Vfs = {
     ...forwarded(vfs, rootInode),
     ...methods,
     get onInvalidate() {
@@ -86,6 +86,8 @@ export function overridden(vfs: Vfs, methods: Partial<Omit<Vfs, "onInvalidate">>
       vfs.onInvalidate = listener;
     },
   };
+  // V8 keeps such an object as a hash table, unless it is a prototype. Each request calls it.
+  return Object.create(all) as Vfs;
 }
 
 /**

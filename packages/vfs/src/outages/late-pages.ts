@@ -134,7 +134,7 @@ export class LatePages {
 
   /** A redo passes old versions, and ends at the one that this mount has seen last. */
   #changed(ino: InodeNumber, before: SeenInode | null): void {
-    const file = this.#files.get(ino);
+    const file = this.#files.size === 0 ? undefined : this.#files.get(ino);
     if (file === undefined || this.#parts.attempts.gate !== null) return;
     if (before !== null) this.see(before);
     const inode = this.#parts.state.peekInode(ino)?.inode;
