@@ -53,8 +53,10 @@ test("a new directory goes back with its recalled slot, which is on another node
   holder.node.process.resume();
   // A request takes the command along. When that is durable, the release may pass other frames.
   const durable = making.then(() => maker.session.takeLeases([{ key: parent, mode: "write" }]));
-  await site.finish("the slot is taken", Promise.all([taken, durable.then(() => maker.node.process.after(1_000, forget))]));
-  expect(maker.vfs.leases.heldIn(slot.key)).toEqual([]);
+  // A moment later the maker asks again, because its file is open.
+  const held = taken.then(() => maker.vfs.leases.heldIn(slot.key));
+  await site.finish("the slot is taken", Promise.all([held, durable.then(() => maker.node.process.after(1_000, forget))]));
+  expect(await held).toEqual([]);
 });
 
 test("a coordinator whose licence had a gap trusts no session when it is replaced", async () => {
