@@ -45,6 +45,7 @@ test.skipIf(reason !== null)(
       const search = await run("grep", ["-rlF", secret, ...cluster.nodes.flatMap(({ data }) => data)], { timeoutMs: 90_000 });
       expect(search.stdout).toBe("");
       await Promise.all(cluster.nodes.slice(1).map((node) => cluster.restart(node)));
+      await cluster.failStopped();
       const fresh = await cluster.mount("fresh", await cluster.serving());
       for (const [name, bytes] of written) expect(bytes.equals(await readFile(`${fresh.path}/${name}/file`)), name).toBe(true);
     });

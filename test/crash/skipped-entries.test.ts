@@ -33,6 +33,7 @@ test.skipIf(whySkipped("skipped entries") !== null)(
       await Promise.all(cluster.nodes.map((node) => node.end("SIGKILL")));
       const bySize = cluster.nodes.map((node, at) => ({ node, size: sizes[at] ?? 0 })).toSorted((one, other) => one.size - other.size);
       await Promise.all(bySize.slice(0, 3).map(({ node }) => cluster.restart(node)));
+      await cluster.failStopped();
       const fresh = await cluster.mount("fresh", await cluster.serving());
       for (const [name, bytes] of written) expect(bytes.equals(await readFile(`${fresh.path}/${name}`)), name).toBe(true);
     });

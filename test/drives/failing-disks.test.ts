@@ -60,6 +60,7 @@ test.skipIf(whySkipped("failing disks") !== null)(
       execFileSync("umount", [second.data[2]]);
       second.flags = ["--degraded"];
       await Promise.all([second, third].map((node) => cluster.restart(node)));
+      await cluster.failStopped();
       await until(`drive locate ${first.data[0]}`, /of server 1 is away[^]*SN-n1d1[^]*35 °C/);
       await until("status --long", /n2d3\) of server 2 is missing.*serial SN-n2d3/);
       expect(await admin("drive locate SN-n2d3")).toMatch(/Slot n2d3[^]*gone[^]*35 °C/);

@@ -14,7 +14,8 @@ test.skipIf(whyNoMounts() !== null)("a volume for one node moves only when the o
   const [bed, csi] = [await NodeBed.start(cluster), new TestController(cluster)];
   const [node, second] = await Promise.all([bed.startNode(), cluster.mount({ name: "second/node/mnt" }), bed.startKeeper(), csi.start()]);
   const volumeId = await csi.create("single");
-  const single = { volumeId, volumeCapability: capability() };
+  // As the kubelet names ReadWriteOnce.
+  const single = { volumeId, volumeCapability: capability("mount", "SINGLE_NODE_MULTI_WRITER") };
   const at = (name: string): string => join(bed.kubelet, name);
   const publish = (name: string, more = {}) => bed.call("nodePublishVolume", { ...single, targetPath: at(name), ...more });
   const unpublish = (name: string) => bed.call("nodeUnpublishVolume", { volumeId, targetPath: at(name) });

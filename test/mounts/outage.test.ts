@@ -123,7 +123,7 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
   });
 
   test.each(["a cut network", "a killed worker"])("stores no dirty page over the bytes of another mount after %s", async (trouble) => {
-    const name = trouble.split(" ")[1] as string;
+    const name = trouble.split(" ")[2] as string;
     using program = await programIn(name);
     using other = new Python(join(near.path, name), site.env);
     const names = [`${name}-alone`, `${name}-shared`];

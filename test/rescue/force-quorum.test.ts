@@ -105,9 +105,7 @@ test.skipIf(isSkipped)("a server that was behind takes the rest from the bucket"
     // The lost servers come back together, while nobody can tell them.
     await third.end("SIGKILL");
     await Promise.all([first, second].map((node) => cluster.restart(node)));
-    // With one drive each, they would wait five minutes for the third.
-    const giveUp = ["admin", "node", "fail", String(third.number), "--server", first.address];
-    await expect.poll(() => cluster.cfs(giveUp), patiently).toMatchObject({ code: 0 });
+    await cluster.failStopped();
     await cluster.serving();
     const other = join(cluster.base, "other");
     await mkdir(other);

@@ -186,6 +186,18 @@ export class NodeCluster implements AsyncDisposable {
     }
   }
 
+  /** Declares the stopped nodes failed. A bare majority that is unsure would wait five minutes. */
+  async failStopped(): Promise<void> {
+    const address = this.nodes.find(({ isRunning }) => isRunning)?.address ?? "";
+    for (const { number } of this.nodes.filter(({ isRunning }) => !isRunning)) {
+      for (const begin = performance.now(); ; await setTimeout(askMs)) {
+        const { code, stderr } = await this.cfs(["admin", "node", "fail", String(number), "--server", address]);
+        if (code === 0) break;
+        if (performance.now() - begin > startTimeoutMs) throw new Error(`node ${number} does not count as failed: ${stderr}`);
+      }
+    }
+  }
+
   /** The coordinator; waits until there is one. */
   async serving(): Promise<TestNode> {
     const nodes = await this.until((all) => all.some(({ role }) => role === "ROLE_COORDINATES"));
