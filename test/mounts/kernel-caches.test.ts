@@ -51,6 +51,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["programs that open a changed file together read it new", "together", 10],
     ["a follower of a log reads no zeros", "tail", 400],
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
+    ["a read that meets a cut gets no zeros", "cut", 300],
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],
     ["maps of two mounts keep their own bytes of one page", "rows", 3],

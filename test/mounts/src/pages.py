@@ -230,6 +230,24 @@ def rows():
             expect(f"file {turn}", found, b"\1\2" * (size // 2))
 
 
-cases = {"locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
+def cut():
+    """The first read of a small file fetches its bytes. A cut in that moment must not show as zeros."""
+
+    def soon(work, *arguments):
+        time.sleep(random.random() * 0.003)
+        work(*arguments)
+
+    def read(file):
+        found = os.read(file, page)
+        expect("the content", found, b"x" * (768 if len(found) > 256 else 256))
+
+    for turn in turns():
+        put(f"{there}/{turn}", b"x" * 768)
+        file = os.open(f"{here}/{turn}", os.O_RDONLY)
+        run_all((soon, os.truncate, f"{there}/{turn}", 256), (soon, read, file))
+        os.close(file)
+
+
+cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

@@ -29,6 +29,8 @@ export interface PageRequest {
   readonly kind: "read" | "write" | "writeBack" | "direct";
   /** Its step has run, so its pages may become valid. */
   hasRun: boolean;
+  /** Of a read: it has its lease, and waits only for a record. So a drop can wait for it. */
+  isFetching?: boolean;
   /** A drop was under way at some time since the request came. */
   hasMetDrop?: boolean;
   /** Of a write-back: has it answered as soon as possible. */
@@ -138,11 +140,24 @@ export class KernelPages {
   }
 
   /**
-   * The kernel asks for whole pages behind the end only if another mount has cut the file. It takes
-   * the new size from a short answer, but not after a drop, and would then show zeros there.
+   * A step of the read has to wait. While it has waited only for records, it keeps the lease here.
+   * Otherwise its answer could show a cut that came after the request.
    */
-  wouldShowZeros({ pages, hasMetDrop }: PageRequest, sizeBytes: number): boolean {
-    return endOf(pages) - this.#pageBytes >= sizeBytes && (hasMetDrop === true || this.isDropping(pages.ino));
+  waits(request: PageRequest, isForRecord: boolean): void {
+    const wasFetching = request.isFetching === true;
+    request.isFetching = isForRecord && request.isFetching !== false;
+    if (!wasFetching || request.isFetching) return;
+    for (const onRequest of this.#files.get(request.pages.ino)?.drops ?? []) onRequest(request);
+  }
+
+  /**
+   * The kernel takes the size of a file that another mount has cut from a short answer, but not
+   * after a drop, and would then show zeros there. A cut shows in a request for whole pages behind
+   * the end, or in the size that the file had when the request came.
+   */
+  wouldShowZeros({ pages, hasMetDrop }: PageRequest, sizeBytes: number, earlierSizeBytes: number): boolean {
+    const isCut = endOf(pages) - this.#pageBytes >= sizeBytes || Math.min(endOf(pages), earlierSizeBytes) > sizeBytes;
+    return isCut && (hasMetDrop === true || this.isDropping(pages.ino));
   }
 
   /** For a drop that stalls although it goes around all known locks. */
@@ -182,8 +197,8 @@ export class KernelPages {
   async #drop(file: FilePages, pages: Pages, passesReads: boolean): Promise<void> {
     const { fillCount } = file;
     const isAll = pages.offsetBytes === 0 && pages.lengthBytes === 0;
-    const isInTheWay = ({ kind, hasRun, pages: held }: PageRequest): boolean =>
-      (kind === "write" || (kind === "read" && (passesReads || !hasRun))) && overlap(this.#whole(held), pages);
+    const isInTheWay = ({ kind, hasRun, isFetching, pages: held }: PageRequest): boolean =>
+      (kind === "write" || (kind === "read" && (passesReads || !(hasRun || isFetching === true)))) && overlap(this.#whole(held), pages);
     const dropped = Promise.withResolvers<void>();
     let isDue = false;
     // Once for all requests that come together.

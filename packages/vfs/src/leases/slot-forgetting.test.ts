@@ -104,6 +104,21 @@ test.each([
   }
 });
 
+test("a drop waits for a read that fetches a record, until that needs more", async () => {
+  const [cache, { promise }] = [new PageCache(), Promise.withResolvers()];
+  const request: PageRequest = { kind: "read", pages: { kind: "pages", ino, offsetBytes: 0, lengthBytes: 4096 }, hasRun: false };
+  cache.locks.set(0, promise);
+  cache.pages.waits(request, true);
+  cache.pages.hold(request, promise);
+  const dropped = cache.pages.drop(allPagesOf(ino));
+  await new ManualClock().run(1);
+  expect(cache.pages.isDropping(ino)).toBe(true);
+  cache.pages.waits(request, false);
+  await dropped;
+  // The file had 768 bytes when the request came.
+  expect([256, 768, 900].map((sizeBytes) => cache.pages.wouldShowZeros(request, sizeBytes, 768))).toEqual([true, false, false]);
+});
+
 test("a write learns that a drop and a read may have replaced its bytes", async () => {
   const { pages } = new PageCache();
   const some = { kind: "pages", ino, offsetBytes: 0, lengthBytes: 9 } as const;

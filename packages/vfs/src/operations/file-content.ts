@@ -10,7 +10,7 @@
  * not undo it.
  */
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
+import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid, NotCached } from "@cfs/namespace";
 import type { Inode, Moment, Write } from "@cfs/namespace";
 import { markOf } from "../applier/ctime-marks.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
@@ -167,13 +167,15 @@ export class FileContent {
     file.hasRead = true;
     // Only a kernel says that a read is not direct.
     const mayShowZeros = wait?.isDirect === false && !this.#options.kernelOwnsTimes;
+    const earlierSizeBytes = this.#state.peekInode(file.ino)?.inode?.sizeBytes ?? 0;
     const request: PageRequest | null = wait?.isDirect === true ? null : { pages, kind: "read", hasRun: false };
     const step = (): Awaitable<ReadResult> => {
       this.mapped.mustBeStored(pages);
       if (request !== null) this.#kernelPages.mustFollowWrites(pages);
       const result = this.#leases.runForPages(file.ino, false, () => {
+        const { sizeBytes } = this.inodeOf(file.ino);
         // After a read-ahead the kernel asks again, and then takes the size.
-        if (mayShowZeros && request !== null && this.#kernelPages.wouldShowZeros(request, this.inodeOf(file.ino).sizeBytes))
+        if (mayShowZeros && request !== null && this.#kernelPages.wouldShowZeros(request, sizeBytes, earlierSizeBytes))
           throw quickError("IO", `another mount has cut inode ${file.ino} during this read`);
         return this.#readAt(file, offsetBytes, lengthBytes, wait);
       });
@@ -188,7 +190,14 @@ export class FileContent {
       return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
     }
     file.hasCached = true;
-    const result = this.#attempts.run(step);
+    const result = this.#attempts.run(() => {
+      try {
+        return step();
+      } catch (reason) {
+        this.#kernelPages.waits(request, reason instanceof NotCached);
+        throw reason;
+      }
+    });
     if (result instanceof Promise) this.#kernelPages.hold(request, result);
     return result;
   }
