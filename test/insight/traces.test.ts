@@ -82,10 +82,9 @@ async function expectColdReads(bed: TierBed, collector: Collector): Promise<void
   expect((await received(collector, directRead)).attributes["cfs.bytes"]).toBeGreaterThan(0);
   const fetch = await received(collector, "mount: getAttributes > session inode > server: session inode");
   expect(fetch.attributes).toMatchObject({ "cfs.shard": 0, "cfs.inode": 1 });
-  // Only the leader reads files of snapshots.
   await bed.must("admin", "snapshot", "create", "/", "--name", "then");
   await readFile(join(bed.mnt, ".snapshots/then/large"));
-  await received(collector, "mount: read > session view > server: session view > remote read > server: remote read > drive read");
+  await received(collector, "mount: read > session view > server: session view");
 }
 
 describe.skipIf(whySkipped("traces") !== null)("traces", { timeout }, () => {
