@@ -1,7 +1,7 @@
 /** Needs root. `cfs kubernetes server` as three real processes, with a small API server. */
 import type { ChildProcess } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { freePort, whyNoMounts } from "@cfs/testkit";
@@ -140,11 +140,16 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
   test("make no second cluster when the first has lost its drive, and the ConfigMap is gone", async () => {
     const [before, secretBefore] = [published(), api.objects.get(secret)];
     await stop(all, "SIGKILL");
+    // A new pod gets its certificate only from a cluster that serves.
+    cpSync(machines.directory("cfs-1-home"), machines.directory("admin-home"), { recursive: true });
     api.objects.delete(configMap);
     rmSync(driveOf(0), { recursive: true });
     start(0);
     await expect.poll(() => logOf(0), patiently).toContain("does not run or has data");
     for (const pod of [1, 2]) start(pod);
+    // With one drive each, they would wait five minutes for the first.
+    const giveUp = ["admin", "node", "fail", "1", `--server=${hostOf(1)}:${port}`];
+    await expect.poll(() => machines.cfs({ name: "admin" }, giveUp), patiently).toMatchObject({ code: 0 });
     await expect.poll(() => logOf(0), patiently).toContain("cfs admin node remove 1");
     expect([published(), api.objects.get(secret)]).toEqual([before, secretBefore]);
     expect(await admin(0, "status")).toMatchObject({ clusterId: before?.clusterId });
