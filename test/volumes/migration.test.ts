@@ -95,7 +95,10 @@ test.skipIf(!hasQemu)("a source that libvirt resumes beside its target keeps the
   await target.ask("cont");
   await expect.poll(() => target.output, patience).toMatch(/[WE]/);
   await source.expectRunning();
-  expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration: null });
+  // A target that reads first finds data of the source, and halts before a write ends the
+  // migration.
+  const migration = target.output.includes("E") ? null : { state: "open" };
+  expect(await site.api("describe", { name: "db" })).toMatchObject({ writer: "vm", migration });
 });
 
 test.each(["SIGTERM", "SIGKILL"] as const)(
