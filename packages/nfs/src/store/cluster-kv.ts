@@ -49,6 +49,8 @@ export class ClusterKv implements OrderedKv {
   #beginBytes = headBytes;
   #endBytes = headBytes;
   #liveBytes = 0;
+  /** The file stays open after a wait for its lock has failed, so no later flush may use it. */
+  #isTaken = false;
 
   private constructor(parts: ClusterKvParts, path: string) {
     this.#parts = parts;
@@ -186,13 +188,15 @@ export class ClusterKv implements OrderedKv {
 
   async #persistently(work: (file: ClusterFile) => Promise<void>): Promise<void> {
     const { files, logger } = this.#parts;
+    if (this.#isTaken) throw this.#taken();
     for (let attempt = 0; ; attempt++) {
       try {
         const isLocked = attempt === 0 && this.#lossCount === files.lockLossCount;
         return await work((isLocked ? this.#file : null) ?? (await this.#lockAgain()));
       } catch (reason) {
         const { code, message } = CfsError.from(reason);
-        if (code === "BUSY") throw reason;
+        this.#isTaken = code === "BUSY";
+        if (this.#isTaken) throw reason;
         if (attempt % 30 === 1) logger.error("the metadata store takes no data; clients wait until it does", { reason: message });
         if (attempt > 0) await delay(retryMs, undefined, { ref: false });
       }
