@@ -37,6 +37,7 @@ const dataTests = [
   "test/crash/{answered,crash,damaged-drives}.test.ts",
   "test/cluster/{synced-writes,power-cut}.test.ts",
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
+  "test/nfs/reclaims.test.ts",
   "test/rescue/damaged-state.test.ts",
 ];
 const isSystemTest = (pattern: string): boolean => pattern.startsWith("test/");

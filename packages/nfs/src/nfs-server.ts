@@ -7,6 +7,8 @@ import { GssAcceptor } from "./kerberos/gss-acceptor.ts";
 import type { KerberosConfig } from "./kerberos/kerberos-config.ts";
 import { Grace } from "./locks/grace.ts";
 import type { LockRecords } from "./locks/grace.ts";
+import { heldRenewMs } from "./locks/held-until.ts";
+import type { HeldUntil } from "./locks/held-until.ts";
 import { LockRegistry } from "./locks/lock-registry.ts";
 import { LockWaiters } from "./locks/lock-waiters.ts";
 import { nlmProgram } from "./locks/nlm-program.ts";
@@ -29,6 +31,7 @@ import { PseudoDirectory } from "./v4/pseudo-directory.ts";
 export interface NfsServerParts {
   readonly shares: readonly Share[];
   readonly records: LockRecords;
+  readonly held?: HeldUntil | null;
   readonly layouts?: Layouts | null;
   readonly pool: RecordMemory;
   readonly clock: Clock;
@@ -93,7 +96,7 @@ export class NfsServer {
     const logger = sparingLogger(parts.logger, clock);
     const counts = new CallCounts(parts.calls);
     const shares = new ShareTable(parts.shares, logger, options.kerberos !== undefined);
-    const locks = new LockRegistry(new Grace(records, options.leaseSeconds), logger, options.lockHoldersMax);
+    const locks = new LockRegistry(new Grace(records, options.leaseSeconds), logger, options.lockHoldersMax, parts.held);
     const waiters = new LockWaiters(locks, logger);
     const monitor = new StatusMonitor(locks, logger, records.startCount);
     const clients = new ClientTable({ locks, random, logger }, options.leaseSeconds);
@@ -126,8 +129,9 @@ export class NfsServer {
     });
     const isKnown = (address: string): boolean => parts.shares.some((share) => share.allowsAddress(address));
     this.#rpc = new RpcServer({ dispatcher, pool, clock, logger, isKnown }, options.connectionsMax);
-    const every = (intervalMs: number, work: PeriodicWork): Periodic =>
-      new Periodic({ clock, logger }, { intervalMs, failure: "the upkeep of locks failed" }, work);
+    const failure = "the upkeep of locks failed";
+    const warnOfLocks = (reason: unknown): void => logger.warn(failure, { reason: CfsError.from(reason).message });
+    const every = (intervalMs: number, work: PeriodicWork): Periodic => new Periodic({ clock, logger }, { intervalMs, failure }, work);
     const hasSeveralTrees = new Set(parts.shares.map(({ tree }) => tree)).size > 1;
     this.#chores = [
       every(1000, () => this.#rpc.tick(hasSeveralTrees)),
@@ -136,6 +140,8 @@ export class NfsServer {
       every(1000, () => locks.lost.tick()),
       every(1000, () => monitor.notifyClients()),
       every(1000, () => records.keeper?.keep(locks) ?? "done"),
+      // A stop must not wait for it, because it hangs through an outage.
+      every(heldRenewMs, () => void locks.renew().catch((reason: unknown) => warnOfLocks(reason))),
       every(250, () => waiters.retry()),
       every(5000, () => locks.updateRecords()),
     ];

@@ -2,7 +2,8 @@
  * What a gateway keeps over a restart. The gateways of one user share the directory.
  *
  * "key" signs the handles of shared directories. "locks-PORT.json" lists the clients with locks
- * or open files. "verifiers-PORT" exists only after an orderly stop.
+ * or open files. "verifiers-PORT" exists only after an orderly stop. For "held-PORT", see
+ * held-record.ts.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";

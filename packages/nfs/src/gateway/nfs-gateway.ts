@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { addSessionMetrics, cacheStatusOf } from "@cfs/client";
-import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { CfsError, shellWord, sparingLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { CallFigures, Logger } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
 import { pollBeforeSleep } from "@cfs/native";
@@ -12,6 +12,7 @@ import type { Time } from "@cfs/vfs";
 import { poolThreadsPerDisk } from "../directory/pool-share.ts";
 import { canActAsOthers } from "../directory/system-calls.ts";
 import { checkKerberos } from "../kerberos/kerberos-config.ts";
+import { HeldUntil, outwait } from "../locks/held-until.ts";
 import { NfsServer } from "../nfs-server.ts";
 import type { ServerIdentity } from "./service.ts";
 import { BufferPool } from "../rpc/buffer-pool.ts";
@@ -24,6 +25,7 @@ import type { GatewayReport } from "./gateway-control.ts";
 import { addGatewayMetrics } from "./gateway-metrics.ts";
 import { joinPeers } from "./gateway-peers.ts";
 import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
+import { openHeldRecord } from "./held-record.ts";
 import { keepVerifiers } from "./kept-verifiers.ts";
 import { storageOf, StoreRegistry } from "./store-registry.ts";
 
@@ -111,18 +113,27 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   const metrics = await serveMetrics(owner, config, logger);
   const machineClock = systemClock(risingTime());
   const clock = owner.use(new SteadyClock(machineClock));
+  const heldRecord = await openHeldRecord(owner, sparingLogger(logger, clock), join(stateDirectory, `held-${port}`));
+  await outwait(machineClock, heldRecord);
   const pool = new BufferPool();
   const failure = Promise.withResolvers<unknown>();
   const stores = new StoreRegistry({ clock, machineClock, logger, pool, home, owner, onFailure: failure.resolve }, config);
   const shares: Share[] = [];
   for (const share of config.shares) shares.push(await openShare(stores, share, metrics?.calls));
   const peersParts = { stores, shares, clock, logger, owner, signal, onFailure: failure.resolve };
-  const { serverName, records, layouts, offer } = await joinPeers(peersParts, config, await ownIdentity(config));
+  const { serverName, records, wasReserved, layouts, offer } = await joinPeers(peersParts, config, await ownIdentity(config));
+  const reserved = wasReserved === true ? (config.peers?.shares ?? []) : [];
+  const exposed = config.shares.filter((share) => hasOtherUsers(config, share) && !reserved.includes(share.name));
+  const held = new HeldUntil(
+    machineClock,
+    heldRecord,
+    shares.filter(({ options }) => exposed.some(({ name }) => name === options.name)),
+  );
   await keepVerifiers(owner, logger, join(stateDirectory, `verifiers-${port}`), shares);
   // Clients have applied their own.
   process.umask(0);
   const server = await NfsServer.open(
-    { shares, records, layouts, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
+    { shares, records, held, layouts, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
     { ...config, serverName, ...descriptorLimits(config) },
   );
   owner.defer(() => server.close());
@@ -152,6 +163,11 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
     failed: failure.promise,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+/** A directory of this machine or of a cluster. Only its gateway reaches the files of a store. */
+function hasOtherUsers({ stores }: GatewayConfig, { source }: ShareConfig): boolean {
+  return "directory" in source || (stores.get(source.metadata)?.type === "cluster" && source.content === source.metadata);
 }
 
 async function ownIdentity({ stateDirectory, port }: GatewayConfig): Promise<ServerIdentity> {

@@ -18,6 +18,8 @@ import type { MeetingPlace } from "./meeting-place.ts";
 export interface ServerIdentity {
   readonly serverName: string;
   readonly records: LockRecords;
+  /** The cluster has kept others from the locked files since the gateway before. */
+  readonly wasReserved?: boolean;
 }
 
 export interface ServiceParts {
@@ -61,7 +63,7 @@ export async function takeService(
     return list.write(clients);
   });
   owner.defer(watch(parts, kv, service));
-  return { serverName, records: { startCount, clients, keeper, save: (keys) => list.save(keys) } };
+  return { serverName, wasReserved: !adopts, records: { startCount, clients, keeper, save: (keys) => list.save(keys) } };
 }
 
 /** Nobody may reclaim. The files of NFSv3 machines stay, which a gateway of 0.4.0 did not name. */

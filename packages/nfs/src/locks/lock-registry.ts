@@ -12,6 +12,7 @@ import type { Located } from "../shares/share-table.ts";
 import { refusal } from "../status.ts";
 import { allFiles, encodeFileRecord } from "./file-record-format.ts";
 import type { Grace, LockedFiles } from "./grace.ts";
+import type { HeldUntil } from "./held-until.ts";
 import { fileKey, lostLockOf, LostLocks } from "./lost-locks.ts";
 import { isNlmClientAt, nlmClientOf } from "./status-monitor.ts";
 
@@ -49,6 +50,10 @@ function excludes(one: ByteLock, other: ByteLock): boolean {
   return overlaps(one, other) && (one.type === "write" || other.type === "write");
 }
 
+export function covers(held: ByteLock, { type, begin, end }: ByteLock): boolean {
+  return held.type === type && held.begin <= begin && end <= held.end;
+}
+
 export function keyOf({ share, id, client, name }: LockOwner): string {
   return JSON.stringify([share.tag, id, client, name]);
 }
@@ -65,20 +70,23 @@ export class LockRegistry implements LockedFiles {
   clientsWithOpenFiles: () => readonly string[] = () => [];
   readonly #logger: Logger;
   readonly #holdersMax: number;
+  readonly #held: HeldUntil | null;
   readonly #holders = new Map<string, Holder>();
   /** The same holders, by the id of their file. */
   readonly #byFile = new Map<string, Set<Holder>>();
   readonly #queues = new Map<Share, Serial>();
   /** By client, since the last update of the records. */
   readonly #newFileCounts = new Map<string, number>();
+  #isRenewing = false;
   #isClosing = false;
   #isClosed = false;
 
-  constructor(grace: Grace, logger: Logger, holdersMax: number) {
+  constructor(grace: Grace, logger: Logger, holdersMax: number, held: HeldUntil | null = null) {
     this.grace = grace;
     this.lost = new LostLocks(grace.files, grace.usualSeconds);
     this.#logger = logger;
     this.#holdersMax = holdersMax;
+    this.#held = held;
   }
 
   get fileIds(): FileId[] {
@@ -130,6 +138,49 @@ export class LockRegistry implements LockedFiles {
     throw refusal("IO");
   }
 
+  /** Whether a client may still reclaim a lock: on that file, or on any. */
+  #awaitsReclaim(file?: Located): boolean {
+    if (this.grace.secondsLeft === 0) return false;
+    return this.lost.awaits(file) || [...this.grace.awaited].some((client) => nlmClientOf(client) === null);
+  }
+
+  /** The ctime of a change would look to the next reclaim like the work of a stranger. */
+  mustAllowChange(file: Located): void {
+    if (this.#byFile.has(file.id) && this.#held?.covers(file.share) === true && this.#awaitsReclaim(file)) throw refusal("DELAY");
+  }
+
+  /** Notes that the gateway still has its locks. It ends only when their storage answers. */
+  async renew(): Promise<void> {
+    if (this.#isRenewing || this.#holders.size === 0) return;
+    this.#isRenewing = true;
+    try {
+      const renew = this.#held?.renewal();
+      const byShare = new Map<Share, Holder>();
+      for (const holder of this.#holders.values())
+        if (holder.ranges.length > 0 && this.#held?.covers(holder.owner.share) === true) byShare.set(holder.owner.share, holder);
+      await Promise.all([...byShare.values()].map(({ owner }) => this.#ask(owner)));
+      if (this.#isClosing) return;
+      if (this.#losers.length > 0) await this.updateRecords();
+      if (byShare.size > 0 && !this.#awaitsReclaim()) renew?.();
+    } finally {
+      this.#isRenewing = false;
+    }
+  }
+
+  /** In the queue, so that the holder is not closed meanwhile. */
+  #ask(owner: LockOwner): Promise<unknown> {
+    return this.#queueOf(owner).run(async () => {
+      const holder = this.#holders.get(keyOf(owner));
+      const range = holder?.ranges[0];
+      return range && holder.locks.conflict(range);
+    });
+  }
+
+  /** The clients that have lost a lock, and may not know it yet. */
+  get #losers(): string[] {
+    return [...this.#holders.values()].flatMap(({ owner, locks }) => (locks.isLost === true ? [owner.client] : []));
+  }
+
   /** Returns the lock that is in the way, or null if the owner has got its lock. */
   async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<Conflict | null> {
     if (isReclaim && !this.grace.admitReclaim(owner.client)) throw refusal("NO_GRACE");
@@ -140,10 +191,27 @@ export class LockRegistry implements LockedFiles {
       await this.grace.keeper?.keep(this, owner.id);
       const beyond = this.#conflictBeyondPosix(holder, lock);
       if (beyond !== null) return beyond;
+      const renew = this.#held?.covers(owner.share) === true ? this.#held.renewal() : undefined;
       if (!(await holder.locks.set(lock))) return (await this.#conflict(holder, lock)) ?? { ...lock, pid: 0 };
+      const isRepeated = holder.ranges.some((held) => covers(held, lock));
       holder.ranges = withRange(holder.ranges, lock, { ...lock, pid });
+      if (isReclaim && !isRepeated) return this.#checkReclaimed(holder, lock);
+      // A short lock can begin and end between two calls of `renew`.
+      if (!isReclaim && this.#holders.size === 1 && holder.locks.isLost !== true) renew?.();
       return null;
     });
+  }
+
+  async #checkReclaimed(holder: Holder, lock: ByteLock): Promise<Conflict | null> {
+    const { owner, locks } = holder;
+    if ((await this.#held?.hasChangedSince(owner).catch(() => true)) !== true) return null;
+    this.#logger.error("a client cannot reclaim a lock, because the file has changed while the gateway was away", {
+      share: owner.share.options.name,
+      next: "start the program that had the lock again; in a cluster, --service keeps others from locked files",
+    });
+    holder.ranges = withRange(holder.ranges, lock, null);
+    await locks.clear(lock);
+    return { ...lock, pid: 0 };
   }
 
   async #remember(owner: LockOwner): Promise<void> {
@@ -245,6 +313,8 @@ export class LockRegistry implements LockedFiles {
     this.#newFileCounts.clear();
     const held = holders().map(({ owner }) => this.#recordOf(owner));
     const kept = new Set([...this.counts().keys(), ...this.clientsWithOpenFiles(), ...held, ...unheld()]);
+    // An NFSv4 client would reclaim the lost lock too (RFC 8881, section 8.4.3).
+    for (const client of this.#losers) if (nlmClientOf(client) === null) kept.delete(client);
     await this.grace.keepOnly((key) => kept.has(key));
   }
 
@@ -291,6 +361,7 @@ export class LockRegistry implements LockedFiles {
     await this.grace.keeper?.keep(this);
     await this.updateRecords();
     this.#isClosed = true;
+    await this.#held?.end();
     const holders = [...this.#holders.values()];
     this.#holders.clear();
     this.#byFile.clear();

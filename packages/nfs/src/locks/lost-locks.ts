@@ -81,6 +81,11 @@ export class LostLocks {
     return null;
   }
 
+  /** Whether a machine may still reclaim a lock: on that file, or on any. */
+  awaits(located?: Located): boolean {
+    return [...this.#machines.values()].some(({ files }) => located === undefined || files.has(fileKey(located)) || files.has(allFiles));
+  }
+
   isUnheard(client: string): boolean {
     return this.#machines.get(client)?.hasHeard === false;
   }

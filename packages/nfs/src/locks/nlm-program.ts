@@ -6,11 +6,10 @@ import { programs } from "../rpc/message-format.ts";
 import { RpcClient } from "../rpc/rpc-client.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { mayRead, mayWrite } from "../shares/file-tree.ts";
-import type { ByteLock } from "../shares/file-tree.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import { statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
-import { lockOf } from "./lock-registry.ts";
+import { covers, lockOf } from "./lock-registry.ts";
 import type { LockRegistry } from "./lock-registry.ts";
 import type { LockWaiters, NlmRequest } from "./lock-waiters.ts";
 import { lostLockOf } from "./lost-locks.ts";
@@ -144,8 +143,7 @@ async function reclaim(parts: NlmParts, call: Call, request: ReturnType<typeof r
   const { owner, lock: wanted } = request;
   parts.monitor.states.set(owner.client, state);
   // After a late notice, a machine also reclaims the locks that it has got since the restart.
-  const covers = ({ type, begin, end }: ByteLock): boolean => type === wanted.type && begin <= wanted.begin && wanted.end <= end;
-  let isHeld = locks.grace.secondsLeft === 0 && locks.rangesOf(owner).some(covers);
+  let isHeld = locks.grace.secondsLeft === 0 && locks.rangesOf(owner).some((held) => covers(held, wanted));
   try {
     if (!isHeld && !locks.lost.has(owner)) {
       // Linux reclaims as root, who may be squashed. The registry checks the client instead.

@@ -41,6 +41,7 @@ function fenced(handler: Handler, locks: LockRegistry): Handler {
   if (handler !== v3.read && handler !== v3.write && handler !== v3.setattr) return handler;
   return (file, call, shares) => {
     locks.mustHaveNlmLocks(file, call.peer);
+    if (handler !== v3.read) locks.mustAllowChange(file);
     return handler(file, call, shares);
   };
 }

@@ -175,6 +175,7 @@ export function mustAllow(
   file: SharedFile = compound.regularFile(),
 ): Awaitable<void> {
   if (state?.kind === "layout") throw refusal("BAD_STATEID");
+  if (access === writing) compound.parts.locks.mustAllowChange(file);
   const opened = state?.kind === "lock" ? state.open : state;
   const mask = access === writing ? mayWrite : mayRead;
   if (opened !== null && (opened.access & access) !== 0) {
