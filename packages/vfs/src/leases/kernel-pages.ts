@@ -160,9 +160,12 @@ export class KernelPages {
     return isCut && (hasMetDrop === true || this.isDropping(pages.ino));
   }
 
-  /** For a drop that stalls although it goes around all known locks. */
-  withdrawWrites(ino: InodeNumber): void {
-    for (const request of this.#files.get(ino)?.requests.keys() ?? []) request.withdraw?.();
+  /** For a drop that stalls. It then goes around the reads that fetch a record too. */
+  unstall(ino: InodeNumber): void {
+    for (const request of this.#files.get(ino)?.requests.keys() ?? []) {
+      request.withdraw?.();
+      if (request.isFetching === true && !request.hasRun) this.waits(request, false);
+    }
   }
 
   /** Resolves when none of the pages is valid that was so at the call. Never rejects. */

@@ -87,7 +87,7 @@ export async function forgetLease(parts: SlotForgettingParts, key: LeaseKey, kee
     const [dropping, beginMs] = [files, clock.monotonicMs()];
     const dropped = Promise.all([names, ...dropping.map((ino) => kernelPages.drop(allPagesOf(ino)))]);
     if (round > 0 && !(await endsWithin(clock, stallMs, dropped))) gate.open();
-    while (!(await endsWithin(clock, deadlockMs, dropped))) for (const ino of dropping) kernelPages.withdrawWrites(ino);
+    while (!(await endsWithin(clock, deadlockMs, dropped))) for (const ino of dropping) kernelPages.unstall(ino);
     if (keep !== "none") return;
     gate.close();
     stallMs = Math.min(Math.max(2 * (clock.monotonicMs() - beginMs), stallMsMin), stallMsMax);
