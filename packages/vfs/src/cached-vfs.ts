@@ -146,7 +146,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const file = this.openFiles.files.get(handle);
     this.openFiles.used(handle);
     this.locks.refuseIfLost(file);
-    const result = this.content.read(file, offsetBytes, lengthBytes, wait);
+    const result = this.content.reads.read(file, offsetBytes, lengthBytes, wait);
     this.load.counting?.reading(caller ?? file.caller, file.ino, result);
     if (!(result instanceof Promise)) return result;
     this.permits.offer(file);
@@ -394,7 +394,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   async syncAll(): Promise<void> {
-    await (this.content.mapped.whenAllStored()?.then(() => this.content.sendAtimes()) ?? this.content.sendAtimes());
+    await (this.content.mapped.whenAllStored()?.then(() => this.content.atimes.sendAll()) ?? this.content.atimes.sendAll());
     if (!this.durability.isAllDurable) await this.durability.whenDurable();
     const error = this.openFiles.errors.takeAnywhere();
     if (error !== null) throw error;

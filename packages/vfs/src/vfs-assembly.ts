@@ -100,7 +100,7 @@ export abstract class VfsAssembly {
     const leases: Leases = (this.leases = new Leases({
       ...givingBack(clock, () => this.forgetting),
       take: (wanted) => remote.takeLeases(wanted),
-      sendHeldBack: () => this.content.directoryAtimes.sendAll(),
+      sendHeldBack: () => this.content.atimes.directories.sendAll(),
       isDark: (key) => remote.dark?.has(key) === true,
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),
@@ -189,8 +189,8 @@ export abstract class VfsAssembly {
     this.locks.onLost = (handle) => this.lockGuard.lose(handle);
     this.durability.onWait = () => this.remote.hurry();
     this.lazyAtimes.onDue = () => {
-      this.content
-        .sendAtimes()
+      this.content.atimes
+        .sendAll()
         .catch((reason: unknown) => logger.warn("access times were not sent", { reason: CfsError.from(reason).message }));
     };
     this.entries.onStaleAttributes = (ino, done) => {

@@ -131,7 +131,7 @@ export class LiveTree implements TreeSource {
   }
 
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
-    return this.#parts.content.read({ ...handleOf(ino, nobody), flags: openNoAtime }, offsetBytes, lengthBytes);
+    return this.#parts.content.reads.read({ ...handleOf(ino, nobody), flags: openNoAtime }, offsetBytes, lengthBytes);
   }
 
   async copy(file: Inode, offsetBytes: number, lengthBytes: number, target: InodeNumber, caller: Caller): Promise<void> {

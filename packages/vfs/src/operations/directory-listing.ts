@@ -148,7 +148,7 @@ export class DirectoryListing {
     const inode = this.#state.inode(ino);
     if (inode === null) throw quickError("STALE_HANDLE", `directory ${ino} is gone`);
     if (listing.cookie === 0) {
-      this.#content.touchAtime(inode);
+      this.#content.atimes.touch(inode);
       this.#state.settle();
     }
     // A directory that was removed while open lists as empty.

@@ -1,22 +1,20 @@
 /**
- * Reading and writing files: inline data here, everything else as commands with payloads and as
- * reads of the server.
+ * Writes files: inline data in the command, everything else as a payload. It also holds the parts
+ * that read them, which must know of the writes.
  *
  * A file of up to 4096 bytes keeps its data in the inode. A write that leaves data past that spills
- * first: the inline bytes are sent as a payload of their own, then the write follows. The kernel
- * never sees bytes past the size.
+ * first: the inline bytes are sent as a payload of their own, then the write follows.
  * Times: a write sets mtime and ctime, except where a kernel's write-back cache owns the times and
  * sends them by SETATTR (`kernelOwnsTimes`): a page that is written back after utimensat(2) must
  * not undo it.
  */
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid, NotCached } from "@cfs/namespace";
-import type { Inode, Moment, Write } from "@cfs/namespace";
+import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
+import type { Inode, Write } from "@cfs/namespace";
 import { markOf } from "../applier/ctime-marks.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { LazyAtimes } from "../cache/lazy-atimes.ts";
 import type { PartialState } from "../cache/partial-state.ts";
-import { cutResult, emptyResult, memoryResult } from "../cache/read-results.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
@@ -35,13 +33,14 @@ import { SplitAppends } from "../leases/split-appends.ts";
 import { LatePages } from "../outages/late-pages.ts";
 import type { LatePagesParts } from "../outages/late-pages.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
-import type { DataReader, FileVersion } from "../remote.ts";
+import type { DataReader } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
-import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
-import { atimeUpdateOf, isAtimeDue, readTimeOf, setAttributesOf } from "./attributes.ts";
-import type { AtimeMode } from "./attributes.ts";
-import { DirectoryAtimes } from "./directory-atimes.ts";
+import type { Awaitable, Caller, WriteOptions } from "../vfs.ts";
+import { AccessTimes } from "./access-times.ts";
+import type { AccessTimesOptions } from "./access-times.ts";
+import { setAttributesOf } from "./attributes.ts";
 import type { FileLocks } from "./file-locks.ts";
+import { FileReads, openInodeOf } from "./file-reads.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
 import { MappedWrites } from "./mapped-writes.ts";
@@ -68,10 +67,7 @@ export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "id
   readonly lazyAtimes: LazyAtimes;
 }
 
-export interface FileContentOptions {
-  readonly atime: AtimeMode;
-  readonly hasDirectoryAtime: boolean;
-  readonly hasLazyAtimes: boolean;
+export interface FileContentOptions extends AccessTimesOptions {
   /** A kernel's write-back cache sends the times of what it writes (see the header). */
   readonly kernelOwnsTimes: boolean;
 }
@@ -88,13 +84,12 @@ function isDense(inode: Inode, cached: CachedInode): boolean {
 }
 
 export class FileContent {
-  readonly directoryAtimes: DirectoryAtimes;
+  readonly atimes: AccessTimes;
+  readonly reads: FileReads;
   readonly mapped: MappedWrites;
   readonly latePages: LatePages;
-  readonly #reader: DataReader;
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
-  readonly #attempts: Attempts;
   readonly #runs: WriteRuns;
   readonly #staked: StakedContent;
   readonly #kernelPages: KernelPages;
@@ -106,20 +101,11 @@ export class FileContent {
   readonly #locks: FileLocks;
   readonly #seals: Seals;
   readonly #quotas: QuotaGate;
-  readonly #lazyAtimes: LazyAtimes;
   readonly #options: FileContentOptions;
-  /**
-   * Reads of files that another mount may have cut. The kernel learns the new size from the first
-   * short answer, and that must be the one at the end of the file: what lies past it is answered
-   * after these.
-   */
-  readonly #readsUnderWay: Map<InodeNumber, Promise<unknown>> = new Map();
 
   constructor(parts: FileContentParts, options: FileContentOptions) {
-    this.#reader = parts.reader;
     this.#state = parts.state;
     this.#commands = parts.commands;
-    this.#attempts = parts.attempts;
     this.#runs = parts.runs;
     this.#staked = parts.staked;
     this.#kernelPages = parts.kernelPages;
@@ -131,8 +117,7 @@ export class FileContent {
     this.#locks = parts.locks;
     this.#seals = parts.seals;
     this.#quotas = parts.quotas;
-    this.#lazyAtimes = parts.lazyAtimes;
-    this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
+    this.atimes = new AccessTimes(parts, options);
     this.#options = options;
     this.latePages = new LatePages({
       ...parts,
@@ -142,7 +127,8 @@ export class FileContent {
       {
         ...parts,
         latePages: this.latePages,
-        read: (file, { offsetBytes, lengthBytes }) => this.#readAt({ ...file, flags: file.flags | openNoAtime }, offsetBytes, lengthBytes),
+        read: (file, { offsetBytes, lengthBytes }) =>
+          this.reads.readAt({ ...file, flags: file.flags | openNoAtime }, offsetBytes, lengthBytes),
         write: (file, offsetBytes, data, question) => {
           this.#locks.refuseIfLost(file);
           this.#writeAt(file, offsetBytes, data, writingBack, question);
@@ -150,120 +136,12 @@ export class FileContent {
       },
       options,
     );
+    this.reads = new FileReads({ ...parts, atimes: this.atimes, mapped: this.mapped, latePages: this.latePages }, options);
   }
 
   /** The inode of an open file, inside a step. */
   inodeOf(ino: InodeNumber): Inode {
-    const inode = this.#state.inode(ino);
-    if (inode === null) throw quickError("STALE_HANDLE", "it has been removed");
-    if (inode.kind === "directory") throw quickError("IS_DIRECTORY", `inode ${ino} is a directory`);
-    if (inode.kind !== "file") throw quickError("INVALID", `inode ${ino} is a ${inode.kind}`);
-    return inode;
-  }
-
-  read(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    if (offsetBytes < 0 || lengthBytes < 0) throw quickError("INVALID", `read of ${lengthBytes} bytes at ${offsetBytes}`);
-    const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
-    file.hasRead = true;
-    // Only a kernel says that a read is not direct.
-    const mayShowZeros = wait?.isDirect === false && !this.#options.kernelOwnsTimes;
-    const earlierSizeBytes = this.#state.peekInode(file.ino)?.inode?.sizeBytes ?? 0;
-    const request: PageRequest | null = wait?.isDirect === true ? null : { pages, kind: "read", hasRun: false };
-    const step = (): Awaitable<ReadResult> => {
-      this.mapped.mustBeStored(pages);
-      if (request !== null) this.#kernelPages.mustFollowWrites(pages);
-      const result = this.#leases.runForPages(file.ino, false, () => {
-        const { sizeBytes } = this.inodeOf(file.ino);
-        // After a read-ahead the kernel asks again, and then takes the size.
-        if (mayShowZeros && request !== null && this.#kernelPages.wouldShowZeros(request, sizeBytes, earlierSizeBytes))
-          throw quickError("IO", `another mount has cut inode ${file.ino} during this read`);
-        return this.#readAt(file, offsetBytes, lengthBytes, wait);
-      });
-      if (request === null) return result;
-      request.hasRun = true;
-      this.#kernelPages.filled(request);
-      return result;
-    };
-    if (request === null) {
-      const mayCollect = this.#attempts.gate === null && !this.mapped.areWaiting(file.ino);
-      const collected = mayCollect ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
-      return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
-    }
-    file.hasCached = true;
-    const result = this.#attempts.run(() => {
-      try {
-        return step();
-      } catch (reason) {
-        this.#kernelPages.waits(request, reason instanceof NotCached);
-        throw reason;
-      }
-    });
-    if (result instanceof Promise) this.#kernelPages.hold(request, result);
-    return result;
-  }
-
-  #readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    const inode = this.inodeOf(file.ino);
-    this.latePages.see(inode);
-    const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);
-    if (length <= 0) return this.#readsUnderWay.get(file.ino)?.then(() => emptyResult) ?? emptyResult;
-    const known = inode.hasExtents
-      ? this.#runs.read((this.#state.peekInode(inode.ino) as CachedInode).changeSeq, offsetBytes, length)
-      : (this.#state.inline(inode)?.subarray(offsetBytes, offsetBytes + length) ?? null);
-    if (known === undefined) return this.#readRemote(file, inode, offsetBytes, length, wait);
-    this.#touch(file, inode);
-    return memoryResult(known, length);
-  }
-
-  touchAtime(inode: Inode): void {
-    if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino, true)) return;
-    const now = readTimeOf(inode, this.#commands.now());
-    const isKept = this.#options.hasLazyAtimes
-      ? this.#lazyAtimes.keep(inode, now)
-      : inode.kind === "directory" && this.directoryAtimes.hold(inode, now);
-    if (isKept) return;
-    this.#lazyAtimes.drop(inode.ino);
-    this.#applyAtime(inode, now);
-  }
-
-  #applyAtime(inode: Inode, atime: Moment): void {
-    const cached = this.#state.peekInode(inode.ino) as CachedInode;
-    const { changeSeq, version } = cached;
-    this.#commands.apply(atimeUpdateOf(inode, atime));
-    cached.changeSeq = changeSeq;
-    cached.version = version;
-  }
-
-  /** The mode of the mount asks for a new access time, and no other mount may read the inode. */
-  isAtimeDue(inode: Inode): boolean {
-    const { atime, hasDirectoryAtime } = this.#options;
-    if (atime === "noatime" || this.#commands.isReadOnly || (inode.kind === "directory" && !hasDirectoryAtime)) return false;
-    return this.#leases.mayChange(inode.ino) && isAtimeDue(this.#lazyAtimes.shown(inode), atime, this.#commands.now());
-  }
-
-  /** Inside a step: the server gets an access time that only this mount knows. */
-  sendAtime(inode: Inode): void {
-    const { ino } = inode;
-    const atime = inode.nlink > 0 ? this.#lazyAtimes.of(inode) : null;
-    if (atime !== null) this.#leases.mustAllowChange(ino);
-    this.#lazyAtimes.drop(ino);
-    if (atime !== null) this.#applyAtime(inode, atime);
-  }
-
-  /** As `sendAtime`, outside a step. */
-  sendAtimeOf(ino: InodeNumber): Awaitable<void> {
-    if (!this.#lazyAtimes.has(ino)) return undefined;
-    return this.#attempts.run(() => {
-      const inode = this.#state.inode(ino);
-      if (inode === null) this.#lazyAtimes.drop(ino);
-      else this.sendAtime(inode);
-      this.#state.settle();
-    });
-  }
-
-  async sendAtimes(): Promise<void> {
-    this.directoryAtimes.sendAll();
-    for (const ino of this.#lazyAtimes.inodes) await this.sendAtimeOf(ino);
+    return openInodeOf(this.#state, ino);
   }
 
   write(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
@@ -451,40 +329,5 @@ export class FileContent {
       time: this.#commands.now(),
     };
     this.#runs.apply(command, inline);
-  }
-
-  #noteRead(ino: InodeNumber, reading: Promise<unknown>): void {
-    const all = Promise.allSettled([this.#readsUnderWay.get(ino), reading]).then(() => {
-      if (this.#readsUnderWay.get(ino) === all) this.#readsUnderWay.delete(ino);
-    });
-    this.#readsUnderWay.set(ino, all);
-  }
-
-  #touch(file: FileHandle, inode: Inode): void {
-    if ((file.flags & openNoAtime) === 0) this.touchAtime(inode);
-  }
-
-  #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait, file.handle);
-    if (reading instanceof Promise) return this.#awaitRead(file, inode, offsetBytes, lengthBytes, reading);
-    this.#touch(file, inode);
-    return reading;
-  }
-
-  async #awaitRead(
-    file: FileHandle,
-    inode: Inode,
-    offsetBytes: number,
-    lengthBytes: number,
-    reading: Promise<ReadResult>,
-  ): Promise<ReadResult> {
-    // The kernel keeps the bytes: they must be its own before another mount may change them.
-    const end = this.#leases.hold(inode.ino);
-    reading.then(end, end);
-    if (this.#leases.wasGivenBack(inode.ino)) this.#noteRead(inode.ino, reading);
-    this.#touch(file, inode);
-    const result = await reading;
-    const sizeBytes = this.#state.peekInode(file.ino)?.inode?.sizeBytes ?? offsetBytes + lengthBytes;
-    return cutResult(result, Math.min(lengthBytes, Math.max(0, sizeBytes - offsetBytes)));
   }
 }

@@ -203,7 +203,7 @@ export class OpenFiles {
         ahead: null,
       }));
       this.#references.addOpen(ino);
-      return { handle: opened.handle, keepCache: this.#hasPages(opened) && !this.#content.isAtimeDue(inode), direct: false };
+      return { handle: opened.handle, keepCache: this.#hasPages(opened) && !this.#content.atimes.isDue(inode), direct: false };
     });
   }
 
@@ -249,7 +249,7 @@ export class OpenFiles {
   }
 
   sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
-    const sent = this.#content.sendAtimeOf(handle.ino);
+    const sent = this.#content.atimes.sendOf(handle.ino);
     return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
   }
 
@@ -322,7 +322,7 @@ export class OpenFiles {
     // A read that is due to change the access time must reach us, and not end in the kernel's
     // pages.
     const mustSeeReads =
-      (flags & openAccessMask) !== openWriteOnly && (flags & openNoAtime) === 0 && inode.sizeBytes > 0 && this.#content.isAtimeDue(inode);
+      (flags & openAccessMask) !== openWriteOnly && (flags & openNoAtime) === 0 && inode.sizeBytes > 0 && this.#content.atimes.isDue(inode);
     // The kernel appends at the size that it knows, which may be an old one, and would keep the
     // bytes there.
     const appendsHere = (flags & openAppend) !== 0 && !this.#options.kernelOwnsTimes;

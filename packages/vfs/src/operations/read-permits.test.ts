@@ -13,7 +13,7 @@ test("only after a cached read of the handle, and never beside a writer or durin
     state: { watchInodes: () => undefined, peekInode: () => ({ ino, seq: 0, inode: { sizeBytes: 9 } }) },
     attempts: { gate: null },
     leases: { isHeld: () => true, isRecalled: () => isRecalled },
-    content: { isAtimeDue: () => false },
+    content: { atimes: { isDue: () => false } },
     entries,
     readsPlainly: () => isOpen,
   } as unknown as ReadPermitsParts);

@@ -40,7 +40,7 @@ export interface ReadPermitsParts {
   readonly state: PartialState;
   readonly attempts: Pick<Attempts, "gate">;
   readonly leases: Pick<Leases, "isHeld" | "isRecalled">;
-  readonly content: Pick<FileContent, "isAtimeDue">;
+  readonly content: Pick<FileContent, "atimes">;
   readonly entries: Pick<Entries, "isOpenForWriting" | "onWriter">;
   readonly load: LoadMeter;
   /** The handle is open, has lost no lock, and does not read through a cache on a disk. */
@@ -64,7 +64,7 @@ export class ReadPermits {
     const version = state.peekInode(ino);
     if (!version?.inode || this.taker?.wants(version) !== true || !readsPlainly(file)) return;
     if (attempts.gate !== null || !leases.isHeld(ino) || leases.isRecalled(ino)) return;
-    if ((flags & openNoAtime) === 0 && content.isAtimeDue(version.inode)) return;
+    if ((flags & openNoAtime) === 0 && content.atimes.isDue(version.inode)) return;
     const count = (lengthBytes: number): void => load.counting?.reading(caller, ino, { lengthBytes, parts: [], release: () => undefined });
     const fillsPages = hasCached === true && !entries.isOpenForWriting(ino);
     this.taker.permit({ handle, version, sizeBytes: version.inode.sizeBytes, fillsPages, count, renew: () => this.offer(file) });

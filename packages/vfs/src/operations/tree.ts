@@ -200,7 +200,7 @@ export class Tree {
       if (isRetained(inode)) return this.#entries.of(inode);
       const judged = withSetIdJudged(inode, change, caller);
       const charge = change.uid === undefined && change.gid === undefined ? null : this.#quotas.checkOwners(inode, change);
-      this.#content.sendAtime(inode);
+      this.#content.atimes.send(inode);
       this.#commands.apply(setAttributesOf(ino, judged, caller, this.#commands.now()));
       charge?.();
       return this.#entries.of(this.inodeOf(ino));
@@ -215,7 +215,7 @@ export class Tree {
     return this.#attempts.run(() => {
       const inode = this.inodeOf(ino);
       if (inode.kind !== "symlink" || inode.target === null) throw quickError("INVALID", `inode ${ino} is a ${inode.kind}`);
-      this.#content.touchAtime(inode);
+      this.#content.atimes.touch(inode);
       return inode.target;
     });
   }

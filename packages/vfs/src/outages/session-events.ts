@@ -20,7 +20,7 @@ import type { LateChanges } from "./late-changes.ts";
 export interface SessionEventsParts {
   readonly forgetting: SlotForgettingParts;
   readonly attempts: Pick<Attempts, "wake">;
-  readonly content: Pick<FileContent, "directoryAtimes">;
+  readonly content: Pick<FileContent, "atimes">;
   readonly shares: Pick<DirectoryShares, "granted" | "recalled">;
   readonly stakes: Stakes;
   readonly numbers: InodeNumbers;
@@ -46,7 +46,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
     onClaimed: () => leases.voidAnswers(),
     onRecall: (lease) => {
       if (lease.kind === "stake") return parts.stakes.recall(lease);
-      parts.content.directoryAtimes.sendUnder(lease.key);
+      parts.content.atimes.directories.sendUnder(lease.key);
       leases.recall(parts.shares.recalled(lease));
     },
     onLeasesExpired: () => {
