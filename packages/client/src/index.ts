@@ -1,4 +1,5 @@
 /** A connection to a cluster, as a `Vfs`: what a mount and every gateway are built on. */
+export { areAmong } from "./same-servers.ts";
 export { chooseCertificate, isOfOtherCluster, noCertificateFits } from "./choose-certificate.ts";
 export { enrolMachine } from "./enrol-machine.ts";
 export { OwnCertificate } from "./own-certificate.ts";

@@ -76,3 +76,19 @@ test("a mount sees new addresses although its user has got another certificate",
   await save("2c".repeat(16), "moved.invalid:1");
   expect(certificate?.knownAddresses.map(formatAddress)).toEqual(["moved.invalid:1"]);
 });
+
+test.each([
+  ["192.0.2.1", 9400, ["192.0.2.2:9400"]],
+  ["192.0.2.1", 9401, []],
+  ["192.0.2.9", 9400, []],
+])("the other servers of the certificate stand in for %s:%i only if it knows that one", async (host, port, others) => {
+  const clock = systemClock();
+  const home = mkdtempSync(join(tmpdir(), "cfs-own-certificate-"));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  const authority = await TestAuthority.create(systemRandom(), clusterId, clock.wallTime().sec);
+  const known = { clusterId, id, grants: [], authorities: [authority.own.certificate], addresses: ["192.0.2.1:9400", "192.0.2.2:9400"] };
+  new CredentialStore(home).save({ ...(await authority.issue("client", id)), ...known });
+  const options = { timeoutMs: 10_000, renewsLater: true };
+  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, home, { host, port }, options);
+  expect(certificate?.cluster.others?.map(formatAddress) ?? []).toEqual(others);
+});

@@ -14,6 +14,7 @@ import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isDue, isGrant, isLoopback, keyringLabel, limitedRoleOf, validityOf, withAddresses } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { chooseCertificate } from "./choose-certificate.ts";
+import { areAmong } from "./same-servers.ts";
 import { hasIdentityToken, tradeIdentity } from "./trade-identity.ts";
 import { renewByTicket } from "./trade-ticket.ts";
 
@@ -53,6 +54,10 @@ export class OwnCertificate {
   #saved: ClientCredentials | null = null;
   #security: ClientSecurity;
   #noTicket: { readonly reason: unknown; readonly untilMs: number } | null = null;
+  /**
+   * The certificate knows none of the named servers, so they may be a mistake, or another cluster.
+   */
+  #isNamedUnknown = false;
   #isDoubted = false;
   #doubtAfterMs = 0;
   #renewal: Promise<void> | null = null;
@@ -108,6 +113,8 @@ export class OwnCertificate {
     const chosen = await chooseCertificate(parts.clock, [home], server, options);
     if (chosen === null) return null;
     const certificate = new OwnCertificate(parts, new CredentialStore(home), server, chosen.credentials);
+    const known = await areAmong([server, ...(server.others ?? [])], chosen.credentials.addresses.map(addressOf));
+    certificate.#isNamedUnknown = !known.includes(true);
     if (renewsLater) return certificate;
     try {
       await certificate.#renewWhenDue(options);
@@ -260,10 +267,11 @@ export class OwnCertificate {
 
   /**
    * The servers that were named, and then those that the certificate knows on other machines. A
-   * server of this machine stands for itself, because another one may have its port by now.
+   * server of this machine stands for itself, because another one may have its port by now. So
+   * does an unknown one: with cfs://scratch/* a user does not mean the root of this cluster.
    */
   get cluster(): ServerAddress {
-    if (isLoopback(this.#server.host)) return this.#server;
+    if (isLoopback(this.#server.host) || this.#isNamedUnknown) return this.#server;
     const named = new Set(this.#server.others?.map(formatAddress));
     return {
       ...this.#server,

@@ -2,7 +2,7 @@
  * Says whether the host in a URL names the cluster of a connection. Only `cfs agent` uses this.
  * It asks the resolver, and sends nothing to that host.
  */
-import { lookup } from "node:dns/promises";
+import { areAmong } from "@cfs/client";
 import { assert, parseServers, UsageError } from "@cfs/core";
 import type { Address } from "@cfs/core";
 import type { FileSystem } from "./api.ts";
@@ -21,17 +21,11 @@ function addressesIn(text: string): readonly Address[] {
   }
 }
 
-async function spellingsOf({ host, port }: Address): Promise<string[]> {
-  const found = await lookup(host, { all: true }).catch(() => []);
-  return [host.toLowerCase(), ...found.map(({ address }) => address)].map((one) => `${one} ${port}`);
-}
-
 /** `text`: HOST[:PORT], or several with commas, of which each must be a server of the cluster. */
 export async function areOwnServers(fs: FileSystem, text: string): Promise<boolean> {
   const connection = connectionsOfFileSystems.get(fs);
   assert(connection !== undefined, "the library has made the connection");
   const named = addressesIn(text);
   if (named.length === 0 || named.length > serversMax) return false;
-  const own = new Set((await Promise.all(connection.connected.ways.servers.all.flatMap(addressesIn).map(spellingsOf))).flat());
-  return (await Promise.all(named.map(spellingsOf))).every((spellings) => spellings.some((one) => own.has(one)));
+  return (await areAmong(named, connection.connected.ways.servers.all.flatMap(addressesIn))).every(Boolean);
 }
