@@ -6,10 +6,13 @@ empty directory of a link, and silently leaves out a directory that it may not r
 
 import errno
 import os
+import stat
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from glob import has_magic
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from fsspec.implementations.local import LocalFileSystem
 from fsspec.utils import other_paths
 
 from ._file import draft_beside
@@ -25,7 +28,30 @@ class Copies(NamedTuple):
     links: list[tuple[str, str]]
 
 
-def _tree(fs: "CfsFileSystem", top: "Info", depth: int | None) -> Iterator[tuple[str, str]]:
+class LocalFiles:
+    """What `plan_copies` asks of a file system, for the sources of `put`."""
+
+    def _strip_protocol(self, names: list[str]) -> list[str]:
+        return [LocalFileSystem._strip_protocol(name) for name in names]
+
+    def _is_pattern(self, name: str) -> bool:
+        return has_magic(name) and not os.path.lexists(name)
+
+    def glob(self, pattern: str, maxdepth: int | None, **kwargs: Any) -> dict[str, "Info"]:
+        return {name: self.info(name) for name in LocalFileSystem().glob(pattern, maxdepth)}
+
+    def info(self, name: str) -> "Info":
+        return {"name": name, "type": "directory" if stat.S_ISDIR(os.stat(name).st_mode) else "file"}
+
+    def ls(self, name: str) -> list["Info"]:
+        with os.scandir(name) as entries:
+            return [
+                {"name": entry.path, "type": "directory" if entry.is_dir(follow_symlinks=False) else "file"}
+                for entry in entries
+            ]
+
+
+def _tree(fs: "CfsFileSystem | LocalFiles", top: "Info", depth: int | None) -> Iterator[tuple[str, str]]:
     waiting = [(top, 0)]
     while waiting:
         entry, level = waiting.pop()
@@ -36,7 +62,7 @@ def _tree(fs: "CfsFileSystem", top: "Info", depth: int | None) -> Iterator[tuple
 
 
 def plan_copies(
-    fs: "CfsFileSystem",
+    fs: "CfsFileSystem | LocalFiles",
     source: "Paths",
     target: str | list[str],
     recursive: bool,

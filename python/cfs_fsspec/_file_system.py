@@ -21,12 +21,12 @@ from ._batches import batches_of, read_ranges
 from ._changes import changes_of
 from ._client import client_for
 from ._connection import error_of, from_wire, to_wire
-from ._copies import move, plan_copies
+from ._copies import LocalFiles, move, plan_copies
 from ._file import CfsFile, is_draft
 from ._paths import SCHEME, Match, StripProtocol, on_server, split_server
 from ._puts import layers, whole_file
 from ._transaction import CfsTransaction
-from ._walks import must_be_readable, omit_missing, omit_unmatched
+from ._walks import omit_missing, omit_unmatched
 
 Path = str | os.PathLike[str]
 Paths = Path | Sequence[Path]
@@ -348,12 +348,11 @@ class CfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         maxdepth: int | None = None,
         **kwargs: Any,
     ) -> None:
-        sources, targets = _texts(lpath), _texts(rpath)
+        local, targets = _texts(lpath), _texts(rpath)
         self._strip_protocol(targets)
-        if recursive and not (isinstance(sources, list) and isinstance(targets, list)):
-            for source in [sources] if isinstance(sources, str) else sources:
-                must_be_readable(make_path_posix(source), maxdepth)
-        super().put(sources, targets, recursive, callback, maxdepth, **kwargs)
+        sources = make_path_posix(local) if isinstance(local, str) else [make_path_posix(one) for one in local]
+        plan = plan_copies(LocalFiles(), sources, targets, recursive, maxdepth, self.isdir)
+        super().put(plan.sources, plan.targets, recursive, callback, maxdepth, **kwargs)
 
     def touch(self, path: Path, truncate: bool = True, **kwargs: Any) -> None:
         self.open(path, "wb" if truncate else "ab").close()

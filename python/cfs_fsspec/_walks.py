@@ -1,10 +1,7 @@
 """Which failures a walk may pass over: only those that cannot hide a file from the caller."""
 
-import errno
-import os
 from collections.abc import Callable
 from fnmatch import fnmatchcase
-from glob import glob
 
 
 def omit_missing(error: OSError) -> None:
@@ -22,13 +19,3 @@ def omit_unmatched(pattern: str) -> Callable[[OSError], None]:
             omit_missing(error)
 
     return on_error
-
-
-def must_be_readable(local: str, maxdepth: int | None) -> None:
-    """The walk of fsspec silently leaves out a local directory that it may not read."""
-    for top in [local] if os.path.lexists(local) else glob(local, recursive=True):
-        for directory, children, _ in os.walk(top, onerror=omit_missing):
-            if not os.access(directory, os.X_OK, effective_ids=True):
-                raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), directory)
-            if maxdepth is not None and directory.rstrip("/").count("/") - top.rstrip("/").count("/") + 1 >= maxdepth:
-                children.clear()

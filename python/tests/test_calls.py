@@ -207,3 +207,16 @@ def test_the_block_cache_of_fsspec(server, fs, top, tmp_path):
             assert file.read() == data[start:]
         if start == 0:
             fs.rm(f"{top}/f")
+
+
+def test_put_takes_an_existing_name_as_it_is(fs, top, tmp_path):
+    for name in "a[1]", "a1", "d[1]/b[2]", "d[1]/b2", "d1/other":
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(name)
+    fs.put(tmp_path / "a[1]", f"{top}/into/")
+    fs.put(tmp_path / "a[1]", f"{top}/as")
+    fs.put([tmp_path / "a[1]"], f"{top}/list/")
+    fs.put(tmp_path / "d[1]", f"{top}/tree", recursive=True)
+    expected = {"into/a[1]": b"a[1]", "as": b"a[1]", "list/a[1]": b"a[1]"}
+    expected |= {"tree/b[2]": b"d[1]/b[2]", "tree/b2": b"d[1]/b2"}
+    assert fs.cat(top, recursive=True) == {f"{top}/{name}": data for name, data in expected.items()}
