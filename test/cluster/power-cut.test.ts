@@ -56,7 +56,7 @@ test.skipIf(isSkipped)("a majority that may have lost writes waits for the serve
     await loseLastWrites(operator);
     await start(operator, first, third);
     await expectReason(operator, third, "voters-wait");
-    expect((await reasons(operator, third))[0]).toMatchObject({ level: "critical", command: "cfs admin node fail 2" });
+    expect((await reasons(operator, third))[0]).toMatchObject({ level: "critical", command: "cfs admin node list" });
     await start(operator, second);
     await operator.until(({ health }) => health.level !== "critical");
     await operator.compare();

@@ -116,10 +116,14 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-const noStateLeft = "no copy of the state is left";
 const ioCloseWaitMs = 3_000;
 /** Where io_uring is refused: three drives that hang leave threads for the others. */
 const ioThreads = { threadCount: 64, threadsPerDevice: 16 };
+
+function noStateLeft(): CfsError {
+  const next = "the log above names the drives and their errors; bring them back, and start the server again";
+  return new CfsError("IO", "no copy of the state is left", { details: { next } });
+}
 
 export interface ServerEvents {
   /** Takes a line of the log. */
@@ -172,7 +176,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const opening = Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   const node = await damage.of(opening, store);
   atStop("this node", () => node.close());
-  onStateFailed = (path) => (store.directories.length > 0 ? node.stateFailed(path) : onFailed(new CfsError("IO", noStateLeft)));
+  onStateFailed = (path) => (store.directories.length > 0 ? node.stateFailed(path) : onFailed(noStateLeft()));
   await freeOldState();
   times.done("engineMs");
   const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));

@@ -8,7 +8,7 @@ export function printDarkPaths({ dark }: NodeDetails, ui: Ui, shownMax: number =
   if (dark === undefined || dark.paths.length === 0) return;
   const paths = dark.paths.map(({ path }) => path);
   ui.print();
-  ui.print(`these paths wait for the servers ${dark.servers.join(", ")}:`);
+  ui.print(dark.servers.length === 0 ? "these paths wait:" : `these paths wait for the servers ${dark.servers.join(", ")}:`);
   for (const path of paths.slice(0, shownMax).toSorted()) ui.print(`  ${path}`);
   if (paths.length > shownMax) ui.print(`  and ${formatCount(paths.length - shownMax)} more, see: cfs admin status --long`);
   else if (!dark.isComplete) ui.print("  and perhaps others, deeper in the tree");

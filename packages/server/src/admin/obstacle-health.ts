@@ -17,9 +17,8 @@ export function obstacleReason(what: string, obstacle: Obstacle, leftMs: (node: 
   }
   const { awaited } = obstacle;
   const minutes = counted(Math.max(1, Math.ceil(Math.max(...awaited.map(leftMs)) / 60_000)), "minute");
-  const command = `cfs admin node fail ${awaited[0]}`;
-  const advice = `start ${named(awaited)}; otherwise the others go on within ${minutes}, and synced writes are lost if their drives are damaged too; to go on now: ${command}`;
-  return reason("voters-wait", `programs wait for ${what}: ${why}`, { advice, command });
+  const advice = `start ${named(awaited)}; otherwise the others go on within ${minutes}, and synced writes are lost if their drives are damaged too; to go on now: cfs admin node fail ${awaited[0]}`;
+  return reason("voters-wait", `programs wait for ${what}: ${why}`, { advice });
 }
 
 /** As this node sees it, which has asked the others for their votes. Null while the shard works. */
