@@ -3,7 +3,7 @@
  * replicas, and the upkeep of the drives.
  */
 import { doubtOwnLog, JournalMarks, PeerLinks } from "@cfs/cluster";
-import { CfsError, ownVersion } from "@cfs/core";
+import { CfsError, ownVersion, sparingLogger } from "@cfs/core";
 import { logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
 import type { NodeLog, Replicas } from "@cfs/engine";
@@ -72,7 +72,8 @@ export async function openNodeBase(
       details: { next: "join again with the same drives: cfs server join --seed HOST:PORT --data DIR" },
     });
   const marks = await JournalMarks.open({ ...parts, log: log.log, onFailed }, { ...options, nodeId });
-  const ownParts = { io, log, drives: list, measure: () => measureDrives(list), spareFiles: options.spareFiles, clock, logger };
+  const sparing = sparingLogger(logger, clock);
+  const ownParts = { io, log, drives: list, measure: () => measureDrives(list, sparing), spareFiles: options.spareFiles, clock, logger };
   const own = await OwnDrives.open(ownParts, clusterId, (driveId, reason) => onDriveFailed(driveId, reason));
   stack.defer(() => own.close());
   const pool = payloadPool(io.pool);

@@ -14,6 +14,7 @@ export interface NodeQueuesParts {
   readonly replicas: Pick<Replicas, "driver" | "groups" | "machine">;
   /** Null while this node does not serve. */
   readonly shards: () => Pick<Shards, "list" | "team"> | null;
+  readonly refusedWrites: () => readonly WaitingWork[];
   readonly catalog: Pick<Catalog, "waiting">;
   readonly sites: { readonly waiting: readonly WaitingWork[] };
 }
@@ -44,9 +45,10 @@ function* openTransactions(shards: ReturnType<NodeQueuesParts["shards"]>): Gener
   }
 }
 
-export function nodeQueues({ log, replicas, shards, catalog, sites }: NodeQueuesParts): WatchPlan[] {
+export function nodeQueues({ log, replicas, shards, refusedWrites, catalog, sites }: NodeQueuesParts): WatchPlan[] {
   return [
     { name: "journal", task: "stores changes, and frees its old files", queue: () => journalWork(log) },
+    { name: "writes", task: "stores large writes on the drives", queue: refusedWrites },
     { name: "applier", task: "applies committed changes to the state", queue: () => unapplied(replicas) },
     { name: "checkpoints", task: "makes the state durable", queue: () => checkpoints(replicas) },
     { name: "transactions", task: "ends changes that span shards", queue: () => openTransactions(shards()) },

@@ -8,6 +8,7 @@ import { withCheckedCallers } from "@cfs/catalog";
 import { callsOfNode, directProbe, enterBy, lostMajority, Members, Neighbours, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, NodeService, PeerLinks, Seeds, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, stopStep } from "@cfs/core";
+import type { WaitingWork } from "@cfs/core";
 import type { DrivePresence, OwnDrives } from "@cfs/drives";
 import { BlockService, payloadPool } from "@cfs/drives";
 import { firstGroup } from "@cfs/engine";
@@ -415,7 +416,8 @@ export class Node {
     this.#sites.start(listen, address);
     const shards = (): Shards | null => this.#serving.current?.engine.shards ?? null;
     const { clock, catalog } = this.#parts;
-    for (const plan of nodeQueues({ log: this.#log.log, replicas: this.#replicas, shards, catalog, sites: this.#sites }))
+    const refusedWrites = (): WaitingWork[] => this.#serving.current?.engine.work.admission.refused ?? [];
+    for (const plan of nodeQueues({ log: this.#log.log, replicas: this.#replicas, shards, refusedWrites, catalog, sites: this.#sites }))
       clock.watches?.add(plan);
   }
 

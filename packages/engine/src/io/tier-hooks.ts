@@ -73,6 +73,10 @@ export class SessionSpace implements Space {
     return this.#engine.admission.awaitReserve(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }
 
+  afterRefusal(reason: Error): Promise<void> {
+    return this.#engine.admission.afterRefusal(reason);
+  }
+
   spend(bytes: number): void {
     this.#capacity.spend(Math.ceil(bytes * this.#engine.cost.writeFactor));
   }

@@ -162,6 +162,8 @@ export interface Space {
   awaitSpace?(bytes: number): Promise<boolean>;
   /** True if so much fits into the part of the reserve that is lent. False after a moment. */
   awaitReserve?(bytes: number): Promise<boolean>;
+  /** Reports that the drives have not taken a write, and resolves when it may try again. */
+  afterRefusal?(reason: Error): Promise<void>;
   /** What one mount may send without an acknowledgement. Default: `availableBytes`. */
   readonly windowBytes?: number;
   /** Null, or what an acknowledgement has to wait for. It never rejects. */

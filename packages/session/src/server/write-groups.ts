@@ -15,6 +15,8 @@ import type { WriteSpace } from "./write-space.ts";
 
 /** Groups being packed and written at once. Their fragments fit the pool beside a full queue. */
 const groupsInFlightMax = 9;
+/** A record of the log has 1 MiB, with its headers. */
+const loggedBytesMax = (1 << 20) - 1024;
 
 export interface PayloadWrite {
   readonly seq: number;
@@ -36,7 +38,7 @@ export interface PlacedWrites {
 
 export interface WriteGroupsParts {
   readonly writer: SegmentWriter;
-  readonly space: Pick<WriteSpace, "tryTake" | "whenTaken" | "isOwed">;
+  readonly space: Pick<WriteSpace, "tryTake" | "whenTaken" | "isOwed" | "afterRefusal">;
   readonly spanOf?: ((firstSeq: number, lastSeq: number) => Span | null) | undefined;
 }
 
@@ -108,20 +110,29 @@ export class WriteGroups {
     }
   }
 
-  /** The log takes what the drives do not, because it waits for nodes and for space. */
-  async #outcomeOf(writes: readonly PayloadWrite[], storing: Promise<StoredSegment> | null): Promise<PlacedWrites["stored"]> {
+  /**
+   * The log takes what the drives do not, because it waits for nodes and for space. A write that is
+   * too large for it waits here.
+   */
+  async #outcomeOf(writes: readonly PayloadWrite[], first: Promise<StoredSegment> | null): Promise<PlacedWrites["stored"]> {
     const { space } = this.#parts;
-    const stored = storing && (await storing.catch((reason: unknown) => CfsError.from(reason)));
-    if (stored !== null && !(stored instanceof CfsError)) return stored;
     const commands = writes.map(({ command }) => command);
-    const isOwed = stored?.code === "NO_SPACE" && commands.every((command) => space.isOwed(command));
-    if (stored !== null && stored.code !== "UNREACHABLE" && !isOwed) return stored;
+    for (let storing = first; storing !== null; storing = this.#store({ writes })) {
+      const stored = await storing.catch((reason: unknown) => CfsError.from(reason));
+      if (!(stored instanceof CfsError)) return stored;
+      const isOwed = stored.code === "NO_SPACE" && commands.every((command) => space.isOwed(command));
+      if (stored.code !== "UNREACHABLE" && !isOwed) return stored;
+      if (writes.every(({ payload }) => payload.length <= loggedBytesMax)) break;
+      if (writes.length > 1) return stored;
+      await space.afterRefusal(stored);
+      if (this.#isClosed) return stored;
+    }
     await space.whenTaken(commands);
     return null;
   }
 
   /** Rejected without a trace on the drives when they are full up to the reserve. */
-  async #store({ writes }: Pick<PayloadGroup, "writes">): Promise<StoredSegment> {
+  async #store({ writes }: { readonly writes: readonly PayloadWrite[] }): Promise<StoredSegment> {
     const { space, writer, spanOf } = this.#parts;
     const commands = writes.map(({ command }) => command);
     const taken = space.whenTaken(commands);

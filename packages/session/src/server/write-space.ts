@@ -69,6 +69,11 @@ export class WriteSpace {
     for (const write of writes) this.#taken.add(write);
   }
 
+  /** The drives have not taken a write that must not fail. Resolves when it may try again. */
+  afterRefusal(reason: CfsError): Promise<void> {
+    return this.#parts.space.afterRefusal?.(reason) ?? Promise.reject(reason);
+  }
+
   /** Nothing waits any longer. */
   close(): void {
     this.#isClosed = true;

@@ -3,7 +3,7 @@
  * and get ENOSPC only when no node has anything left to free (docs/adr/0096-garbage.md).
  */
 import { isDefect, pause } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import type { Clock, WaitingWork } from "@cfs/core";
 import type { Capacity } from "@cfs/drives";
 import { rulesWithWasteLists } from "@cfs/namespace";
 import type { Shards } from "../../shards/shards.ts";
@@ -27,6 +27,8 @@ const bytesPerMsMin = 4 << 10;
 /** Shorter delays add up until they are worth a timer. */
 const [delayMsMin, delayMsMax] = [20, 1_000];
 const lookMs = 250;
+/** Longer than one attempt to store a write, as a rule. */
+const refusalMs = 5_000;
 /** Of the free space: what all nodes together admit between two measurements. */
 const unmeasuredShare = 1 / 4;
 
@@ -39,6 +41,7 @@ export class WriteAdmission {
   #isAwaited = false;
   #paidUntilMs = 0;
   #unmeasured: { readonly since: unknown; bytes: number } = { since: null, bytes: 0 };
+  #refusal = { error: "", atMs: -Infinity };
   /** For how long writers were slowed down or have waited. */
   delayedMs = 0;
 
@@ -104,6 +107,18 @@ export class WriteAdmission {
     if (this.#parts.capacity.lendableBytes >= bytes) return true;
     await pause(this.#parts.clock, lookMs);
     return false;
+  }
+
+  /** The drives have not taken a write that must not fail. Resolves when it may try again. */
+  afterRefusal({ message }: Error): Promise<void> {
+    this.#refusal = { error: message, atMs: this.#parts.clock.monotonicMs() };
+    return pause(this.#parts.clock, lookMs);
+  }
+
+  /** For the status: a write that is still trying. */
+  get refused(): WaitingWork[] {
+    const { error, atMs } = this.#refusal;
+    return this.#parts.clock.monotonicMs() < atMs + refusalMs ? [{ id: error, error }] : [];
   }
 
   async #askAll(): Promise<number> {
