@@ -50,6 +50,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["no update under a lock is lost beside other writers", "locked", 60],
     ["programs that open a changed file together read it new", "together", 10],
     ["a follower of a log reads no zeros", "tail", 400],
+    ["nor beside slow programs that poll its size", "polled", 10],
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
     ["a read that meets a cut gets no zeros", "cut", 300],
     ["RWF_APPEND overwrites nothing", "flagged", 20],

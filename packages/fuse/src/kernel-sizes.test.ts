@@ -44,8 +44,29 @@ test("no size is shown or raised while a write may have left wrong pages", async
   const written = sizes.writing(ino, true, answer.promise);
   const shown = [sizes.whenKnown(entryOf(9)), sizes.whenSafe(entryOf(9))].map(async (entry) => events.push((await entry).attributes.kind));
   await new Promise(setImmediate);
-  expect([events, sizes.isSafe(ino)]).toEqual([[], false]);
+  expect([events, sizes.isSafe(entryOf(9))]).toEqual([[], false]);
   answer.resolve(1);
   await Promise.all([written, ...shown]);
-  expect([events.toSorted(), sizes.isSafe(ino)]).toEqual([["file", "file", "raised"], true]);
+  expect(events).toEqual(["raised", "file", "file"]);
+});
+
+test("after a direct write of this mount no reply raises the size, and no raise undoes a truncate", async () => {
+  const [events, sent] = [[] as string[], Promise.withResolvers<void>()];
+  const sizes = new KernelSizes({
+    vfs: { isShared: () => false, isOpen: () => true, isOpenForWriting: () => true },
+    ...idle,
+    directWrites: { mayLeavePages: () => false },
+    invalidator: { raiseBetweenWrites: () => Promise.resolve(), invalidate: () => sent.promise.then(() => void events.push("raised")) },
+  });
+  expect(sizes.isSafe(entryOf(9))).toBe(true);
+  sizes.writesDirectly(ino, 77);
+  expect(sizes.isSafe(entryOf(9))).toBe(false);
+  expect(sizes.whenKnown(entryOf(9), 77), "the writer itself waits for nothing").toEqual(entryOf(9));
+  const replies = [sizes.whenKnown(entryOf(9), 78), sizes.whenSafe(entryOf(9), 78), sizes.whenKnownUnderLock(entryOf(9), 78)];
+  await new Promise(setImmediate);
+  const shown = [...replies, sizes.afterCut(ino, entryOf(0))].map(async (entry) => events.push((await entry).attributes.kind));
+  await new Promise(setImmediate);
+  sent.resolve();
+  await Promise.all(shown);
+  expect(events).toEqual(["raised", "file", "file", "file", "file"]);
 });

@@ -14,6 +14,11 @@
  * at the wrong place. The new size would let programs read them. So it waits for such writes.
  * An append through the page cache is in its page long before its request comes. So the size of a
  * file with such appends rises only between two writes.
+ *
+ * A reply that raises the size also has the kernel zero the last page behind that size, some time
+ * later (truncate_pagecache in fuse_change_attributes). By then the page can hold the next write.
+ * So the message comes first for a direct write of this mount too, whose caller may not have raised
+ * the size yet.
  */
 import { waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
@@ -48,12 +53,33 @@ export class KernelSizes {
   /** Open files to which a program has appended through the page cache. */
   readonly #appended: Set<InodeNumber> = new Set();
 
+  /** Of files that are open for writing: the thread of the last direct write. */
+  readonly #directWriters: Map<InodeNumber, number> = new Map();
+  /** Resolves when the raises that wait for no lock have ended. */
+  readonly #raises: Map<InodeNumber, Promise<unknown>> = new Map();
+
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
   }
 
   appendsThroughCache(ino: InodeNumber): void {
     this.#appended.add(ino);
+  }
+
+  writesDirectly(ino: InodeNumber, threadId: number): void {
+    this.#directWriters.set(ino, threadId);
+  }
+
+  /** A thread that asks has returned from its own write, so the kernel has that size. */
+  #mayLag(ino: InodeNumber, threadId: number): boolean {
+    const { vfs } = this.#parts;
+    const writer = this.#directWriters.size === 0 ? undefined : this.#directWriters.get(ino);
+    if (writer !== undefined && (writer !== threadId || threadId === 0)) return true;
+    return vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino);
+  }
+
+  #raisingOf({ attributes: { ino, kind, sizeBytes } }: Entry, threadId: number): Promise<void> | null {
+    return kind === "file" && this.#mayLag(ino, threadId) ? this.raise(ino, sizeBytes) : null;
   }
 
   #mayBeMisplaced(ino: InodeNumber): boolean {
@@ -78,15 +104,14 @@ export class KernelSizes {
   }
 
   /** Whether a reply may show the size now. */
-  isSafe(ino: InodeNumber): boolean {
-    return this.#inTheWay(ino).length === 0 && !this.#mayBeMisplaced(ino);
+  isSafe({ attributes: { ino, kind } }: Entry): boolean {
+    return kind !== "file" || (this.#inTheWay(ino).length === 0 && !this.#mayBeMisplaced(ino) && !this.#mayLag(ino, 0));
   }
 
   /** The entry, when a reply may show its size. Its lease may have ended during a wait. */
-  whenSafe(result: Awaitable<Entry>): Awaitable<Entry> {
-    if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry));
-    const { ino, sizeBytes } = result.attributes;
-    return this.#after(result, this.#mayBeMisplaced(ino) ? this.raise(ino, sizeBytes) : null);
+  whenSafe(result: Awaitable<Entry>, threadId = 0): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenSafe(entry, threadId));
+    return this.#after(result, this.#raisingOf(result, threadId));
   }
 
   #after(entry: Entry, raising: Promise<void> | null): Awaitable<Entry> {
@@ -95,17 +120,21 @@ export class KernelSizes {
     return Promise.all([raising, ...writes]).then(() => ({ ...entry, validity: { attributesMs: 0, entryMs: 0 } }));
   }
 
-  /** The same, when the kernel also has at least this size if the file is open. */
+  /** The same for a request whose caller may hold the lock of the file. */
   whenKnown(result: Awaitable<Entry>, threadId = 0): Awaitable<Entry> {
     if (result instanceof Promise) return result.then((entry) => this.whenKnown(entry, threadId));
-    const { vfs } = this.#parts;
-    const { ino, kind, sizeBytes } = result.attributes;
-    const isRaised = kind === "file" && vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino);
-    const raising = isRaised ? this.raise(ino, sizeBytes) : null;
+    const { ino } = result.attributes;
+    const raising = this.#raisingOf(result, threadId);
     if (raising === null) return this.#after(result, null);
     if (this.#mayBeMisplaced(ino)) return this.#after(result, this.#unlessLockedBy(threadId, ino, raising));
     const safe = this.#after(result, null);
     return raising.then(() => safe);
+  }
+
+  /** The same for a caller that holds that lock. A raise between two writes would wait for it. */
+  whenKnownUnderLock(result: Awaitable<Entry>, threadId: number): Awaitable<Entry> {
+    if (result instanceof Promise) return result.then((entry) => this.whenKnownUnderLock(entry, threadId));
+    return this.#appended.has(result.attributes.ino) ? result : this.whenSafe(result, threadId);
   }
 
   /** No write can begin while the caller holds the lock, so the size may rise at once. */
@@ -117,7 +146,7 @@ export class KernelSizes {
     if (isRaised || holdsFileLock(threadId) === false) return raised;
     await Promise.all(this.#inTheWay(ino));
     const sizeBytes = this.#known.get(ino)?.sizeBytesMin ?? 0;
-    if (sizeBytes > 0) await this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes });
+    if (sizeBytes > 0) await this.#sendNow(ino, sizeBytes);
   }
 
   /** Null if the kernel has at least this size already. */
@@ -130,15 +159,31 @@ export class KernelSizes {
     return known.raising;
   }
 
+  #sendNow(ino: InodeNumber, sizeBytes: number): Promise<void> {
+    const raising = this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes });
+    const all: Promise<unknown> = Promise.all([this.#raises.get(ino), raising]).then(
+      () => this.#raises.get(ino) === all && this.#raises.delete(ino),
+    );
+    this.#raises.set(ino, all);
+    return raising;
+  }
+
+  /**
+   * The result of a truncate, when no earlier raise can undo it. The next append goes where the
+   * kernel says, unless the file is shared.
+   */
+  afterCut<T>(ino: InodeNumber, result: Awaitable<T>): Awaitable<T> {
+    if (result instanceof Promise) return result.then((value) => this.afterCut(ino, value));
+    const raises = this.#raises.size === 0 ? undefined : this.#raises.get(ino);
+    return raises === undefined ? result : raises.then(() => result);
+  }
+
   /** It reads the size after the wait, because the file may have been cut meanwhile. */
   async #send(ino: InodeNumber, known: Known): Promise<void> {
-    const { invalidator } = this.#parts;
     await Promise.all(this.#inTheWay(ino));
     const sizeBytes = known.sizeBytesMin;
     if (sizeBytes === 0) return;
-    await (this.#mayBeMisplaced(ino)
-      ? invalidator.raiseBetweenWrites(ino, sizeBytes)
-      : invalidator.invalidate({ kind: "size", ino, sizeBytes }));
+    await (this.#mayBeMisplaced(ino) ? this.#parts.invalidator.raiseBetweenWrites(ino, sizeBytes) : this.#sendNow(ino, sizeBytes));
   }
 
   /** The kernel may take this size from a reply. */
@@ -150,6 +195,8 @@ export class KernelSizes {
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
     this.#known.delete(ino);
-    if (this.#appended.size > 0 && !this.#parts.vfs.isOpenForWriting(ino)) this.#appended.delete(ino);
+    if (this.#appended.size + this.#directWriters.size === 0 || this.#parts.vfs.isOpenForWriting(ino)) return;
+    this.#appended.delete(ino);
+    this.#directWriters.delete(ino);
   }
 }

@@ -248,6 +248,36 @@ def cut():
         os.close(file)
 
 
+def polled():
+    """Slow callers of stat are held up inside the kernel, between a new size and its work on the last page."""
+    path, end = f"{here}/log", time.monotonic() + rounds
+    put(path, b"")
+
+    def append():
+        file = os.open(path, os.O_WRONLY | os.O_APPEND)
+        while time.monotonic() < end:
+            os.write(file, b"x" * random.randrange(1, 60))
+            time.sleep(random.random() / 2000)
+
+    def read():
+        file = os.open(path, os.O_RDONLY)
+        while time.monotonic() < end:
+            os.fstat(file)
+            expect("the zeros that a follower reads", os.read(file, 2 * page).count(0), 0)
+
+    def poll():
+        os.nice(10)
+        while time.monotonic() < end:
+            os.stat(path)
+
+    def spin():
+        while time.monotonic() < end:
+            pass
+
+    run_all(*[(job,) for job in [append, read, poll, poll, spin] * 2])
+
+
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
+cases["polled"] = polled
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

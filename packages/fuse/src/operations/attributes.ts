@@ -75,7 +75,9 @@ function setAttributes(context: Context, request: Request): void {
       throw new CfsError("IO", "a truncate after a failed write could remove what other mounts have written; repeat it");
     change = { ...change, handle: request.u64(8) };
   }
-  const result = context.vfs.setAttributes(request.ino, change, caller);
+  let result = context.vfs.setAttributes(request.ino, change, caller);
+  if (change.sizeBytes !== undefined) result = context.sizes.afterCut(request.ino, result);
+  else if (!context.hasWritebackCache) result = context.sizes.whenKnownUnderLock(result, request.pid);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, null);
 }
 

@@ -36,7 +36,7 @@ function list(context: Context, request: Request, withAttributes: boolean): void
   };
   const take = (listed: DirectoryEntry): boolean => {
     if (listed.entry === null || !page.hasRoomFor(listed.name)) return page.take(listed);
-    if (!context.sizes.isSafe(listed.ino)) {
+    if (!context.sizes.isSafe(listed.entry)) {
       // Without attributes the kernel counts no lookup. The Vfs counts one after this call.
       queueMicrotask(() => context.vfs.forget(listed.ino, 1));
       return page.take({ ...listed, entry: null });

@@ -57,6 +57,7 @@ function open(context: Context, request: Request): void {
   const killSetId = (request.u32(4) & openKillSetId) !== 0;
   let file = context.vfs.open(ino, vfsFlags(context, flags), caller);
   if (killSetId) file = killSetIdThen(context, file, ino, caller);
+  if ((flags & openFlag.truncate) !== 0) file = context.sizes.afterCut(ino, file);
   const reply: ReplyWith<OpenFile> = (replies, low, upper, opened) => {
     if ((flags & openFlag.truncate) !== 0) context.sizes.told(ino, 0);
     replies.file(low, upper, opened, replyFlags(context, opened, flags, pid), "file");
@@ -159,6 +160,7 @@ function write(context: Context, request: Request): void {
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
   if (options.fillsPages === true && (request.u32(32) & openFlag.append) !== 0) context.sizes.appendsThroughCache(ino);
+  if (isDirect && !context.hasWritebackCache) context.sizes.writesDirectly(ino, request.pid);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
   if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);

@@ -34,6 +34,7 @@ function lookup(context: Context, request: Request): void {
   else {
     const found = context.sizes.whenSafe(
       vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, true),
+      pid,
     );
     const judged = (entry: Entry): Awaitable<Entry> => judgeFound(context, ino, name, entry, pid);
     context.answer(request, found instanceof Promise ? found.then(judged) : judged(found), replyEntry, forgetEntry);
@@ -104,7 +105,8 @@ function makeSymlink(context: Context, request: Request): void {
 /** fuse_link_in: | old node number 8 |, name; the header names the new parent. */
 function link(context: Context, request: Request): void {
   const name = request.name(8);
-  answerNewName(context, request, name, context.vfs.link(request.inode(0), request.ino, name, context.caller(request)));
+  const linked = context.vfs.link(request.inode(0), request.ino, name, context.caller(request));
+  answerNewName(context, request, name, context.sizes.whenKnownUnderLock(linked, request.pid));
 }
 
 function remove(context: Context, request: Request, call: "unlink" | "removeDirectory"): void {
