@@ -53,10 +53,14 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["nor beside slow programs that poll its size", "polled", 10],
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
     ["a read that meets a cut gets no zeros", "cut", 300],
+    ["nor one that meets a recall long after the cut", "cut-at-rest", 50],
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],
+    ["a dirty map does not undo a direct write to its page", "beside-map", 3],
     ["maps of two mounts keep their own bytes of one page", "rows", 3],
   ])("%s", (_what, name, rounds) => expectRight("pages.py", name, isLong ? 20 * rounds : rounds));
+
+  test("a new worker does not trust the size of an open file", () => expectRight("pages.py", "killed", 1, here.workerPid));
 
   test("a failed direct write keeps what the other mount has written", async () => {
     await mkdir(join(here.path, "failed"));

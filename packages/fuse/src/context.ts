@@ -15,6 +15,7 @@ import type { KernelSizes } from "./kernel-sizes.ts";
 import type { ReaderCloses } from "./reader-closes.ts";
 import type { Replies } from "./replies.ts";
 import type { Request } from "./request.ts";
+import type { UnreturnedWrites } from "./unreturned-writes.ts";
 
 /** Writes the reply to `value`. */
 export type ReplyWith<T> = (replies: Replies, low: number, upper: number, value: T) => void;
@@ -58,6 +59,7 @@ export interface Context {
   /** From now on every call fails with EIO. Null if no program may cause that. */
   readonly shutDown: (() => void) | null;
   readonly directWrites: DirectWrites;
+  readonly unreturnedWrites: UnreturnedWrites;
   readonly failedWrites: FailedWrites;
   readonly readerCloses: ReaderCloses;
   answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait?: Wait): void;

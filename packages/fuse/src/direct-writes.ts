@@ -36,6 +36,8 @@ export class DirectWrites {
    * that are open for writing.
    */
   readonly #cached: Map<InodeNumber, Map<number, number>> = new Map();
+  /** The kernel may have any page of these, from the worker before. */
+  #inherited: ReadonlySet<InodeNumber> = new Set();
   #reads = 0;
   #waiting = 0;
 
@@ -59,6 +61,12 @@ export class DirectWrites {
     for (let chunk = chunkAt(offsetBytes); chunk < end && chunks.size < chunksMax; chunk++) chunks.set(chunk, this.#reads);
   }
 
+  /** Until the result is called. */
+  inherit(inos: readonly InodeNumber[]): () => void {
+    this.#inherited = new Set(inos);
+    return () => void (this.#inherited = new Set());
+  }
+
   /** A file was closed. */
   released(ino: InodeNumber): void {
     if (this.#cached.has(ino) && !this.#vfs.isOpenForWriting(ino)) this.#cached.delete(ino);
@@ -75,6 +83,7 @@ export class DirectWrites {
   }
 
   #written(ino: InodeNumber, offsetBytes: number | null, lengthBytes: number): Awaitable<number> {
+    if (this.#inherited.size > 0 && this.#inherited.has(ino)) this.cached(ino, offsetBytes ?? 0, lengthBytes);
     const chunks = this.#cached.get(ino);
     if (chunks === undefined || lengthBytes === 0) return lengthBytes;
     const begin = chunkAt(offsetBytes ?? 0);

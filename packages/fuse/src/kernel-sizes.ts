@@ -8,7 +8,8 @@
  * raises the size in any case. So the reply waits for such a message.
  *
  * The message leaves an empty page that splits the next read-ahead. After a cut, the kernel could
- * then take the end from the wrong part. So it is sent only if the size may have grown.
+ * then take the end from the wrong part. It also voids the replies that would lower the size. So it
+ * is sent only if the size may have grown.
  *
  * A write can leave wrong pages until it is answered: the zeros behind the old end, or an append
  * at the wrong place. The new size would let programs read them. So it waits for such writes.
@@ -57,6 +58,11 @@ export class KernelSizes {
   readonly #directWriters: Map<InodeNumber, number> = new Map();
   /** Resolves when the raises that wait for no lock have ended. */
   readonly #raises: Map<InodeNumber, Promise<unknown>> = new Map();
+
+  /**
+   * Open files with a raise that has waited for their lock, and so may have followed a truncate.
+   */
+  readonly #raisedLate: Set<InodeNumber> = new Set();
 
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
@@ -183,7 +189,14 @@ export class KernelSizes {
     await Promise.all(this.#inTheWay(ino));
     const sizeBytes = known.sizeBytesMin;
     if (sizeBytes === 0) return;
-    await (this.#mayBeMisplaced(ino) ? this.#parts.invalidator.raiseBetweenWrites(ino, sizeBytes) : this.#sendNow(ino, sizeBytes));
+    if (!this.#mayBeMisplaced(ino)) return this.#sendNow(ino, sizeBytes);
+    this.#raisedLate.add(ino);
+    await this.#parts.invalidator.raiseBetweenWrites(ino, sizeBytes);
+  }
+
+  /** Then an append must not trust the offset of the kernel. */
+  mayBeTooLarge(ino: InodeNumber): boolean {
+    return this.#raisedLate.size > 0 && this.#raisedLate.has(ino);
   }
 
   /** The kernel may take this size from a reply. */
@@ -194,7 +207,8 @@ export class KernelSizes {
 
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
-    this.#known.delete(ino);
+    if (this.#known.size + this.#raisedLate.size > 0 && this.#parts.vfs.isOpen?.(ino) !== true)
+      for (const files of [this.#known, this.#raisedLate]) files.delete(ino);
     if (this.#appended.size + this.#directWriters.size === 0 || this.#parts.vfs.isOpenForWriting(ino)) return;
     this.#appended.delete(ino);
     this.#directWriters.delete(ino);

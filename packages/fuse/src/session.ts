@@ -27,18 +27,14 @@ import type { KeptRequests } from "./kept-requests.ts";
 import { KernelNames } from "./kernel-names.ts";
 import { KernelSizes } from "./kernel-sizes.ts";
 import { afterChange } from "./made-changes.ts";
-import { attributeOperations } from "./operations/attributes.ts";
-import { directoryOperations } from "./operations/directories.ts";
-import { fileOperations } from "./operations/files.ts";
-import { ioctlOperations } from "./operations/ioctl.ts";
-import { lockOperations } from "./operations/locks.ts";
-import { namespaceOperations } from "./operations/namespace.ts";
+import { givesBack, operations } from "./operations/table.ts";
 import { completeOptions, type SessionOptions } from "./options.ts";
 import { inHeaderBytes, type InitFlagName, initOutBytes, minorThatJudgesFlags, opcode, unanswered } from "./protocol.ts";
 import { ReaderCloses } from "./reader-closes.ts";
 import { Replies } from "./replies.ts";
 import { keyOf, Request } from "./request.ts";
 import { RequestCallers } from "./request-callers.ts";
+import { UnreturnedWrites } from "./unreturned-writes.ts";
 
 export interface SessionParts {
   readonly vfs: Vfs;
@@ -72,14 +68,6 @@ interface Pending {
   readonly isGivenUpByTheDying: boolean;
   isAnswered: boolean;
 }
-
-const operations: readonly (Operation | undefined)[] = Array.from({ length: 64 }, (_, code) => {
-  const content = fileOperations[code] ?? lockOperations[code] ?? ioctlOperations[code];
-  return namespaceOperations[code] ?? attributeOperations[code] ?? directoryOperations[code] ?? content;
-});
-
-/** What goes on in a mount that was shut down. */
-const givesBack: ReadonlySet<number> = new Set([opcode.forget, opcode.batchForget, opcode.release, opcode.releasedir]);
 
 export class FuseSession {
   /** What was negotiated; rejects when the session ends before. */
@@ -182,6 +170,7 @@ export class FuseSession {
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
       shutDown: this.#options.mayShutDown ? () => this.shutDown("a program has shut the mount down") : null,
       directWrites: this.#directWrites,
+      unreturnedWrites: new UnreturnedWrites(),
       failedWrites: new FailedWrites(this.#options.isInWrite),
       readerCloses: new ReaderCloses(this.#clock),
       caller: (request) => callers.callerOf(request),
@@ -227,6 +216,15 @@ export class FuseSession {
     if (what.kind === "size" && what.isOfAppend !== true) return this.#context.sizes.raise(what.ino, what.sizeBytes) ?? Promise.resolve();
     if (what.kind === "names") return this.#context.names.expire("all");
     return what.kind === "namesOf" ? this.#context.names.expire(what.ino) : this.#invalidator.invalidate(what);
+  }
+
+  /**
+   * After `start`. The worker before has had these files open for writing, so the kernel may have
+   * pages of them, and appends in these. Call the result when it has dropped them.
+   */
+  inherit(inos: readonly InodeNumber[]): () => void {
+    for (const ino of inos) this.#context.sizes.appendsThroughCache(ino);
+    return this.#directWrites.inherit(inos);
   }
 
   directoryOf(ino: InodeNumber): InodeNumber | undefined {

@@ -63,7 +63,7 @@ export class TakeOver {
   }
 
   /** Starts the session. */
-  async serve(session: FuseSession, vfs: Pick<ConnectedVfs["vfs"], "whenDurable" | "dropInheritedPages">): Promise<void> {
+  async serve(session: FuseSession, vfs: ConnectedVfs["vfs"]): Promise<void> {
     const { supervision } = this.#parts;
     session.start(supervision.handOver.fact("negotiated") as Negotiated | undefined);
     if (supervision.isResumed) {
@@ -73,8 +73,11 @@ export class TakeOver {
       if (supervision.history.lastRestart?.cause === "upgrade") supervision.count("upgradeCount");
       supervision.wish("restart");
     }
+    const onDropped = session.inherit(vfs.openForWriting);
     await this.requests.serve(() => supervision.count("refusedCount"));
-    vfs.dropInheritedPages().catch(() => undefined); // It never rejects.
+    // They never reject.
+    vfs.dropInheritedPages().then(onDropped, onDropped);
+    vfs.raiseInheritedSizes().catch(() => undefined);
     supervision.handOver.note("negotiated", await session.ready);
   }
 

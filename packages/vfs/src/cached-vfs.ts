@@ -260,6 +260,17 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     return this.entries.openForWriting;
   }
 
+  /**
+   * A new worker does not know the sizes in the kernel, and so raises each one once. Later that
+   * could hide a cut from the programs that read then. Never rejects.
+   */
+  async raiseInheritedSizes(): Promise<void> {
+    const readable = [...this.openFiles.files.all()].filter((file) => canRead(file));
+    const inos = new Set(readable.map((file) => file.ino));
+    for (const ino of inos) this.kernelPages.mayKeepSize(ino, Infinity);
+    for (const ino of inos) if (this.isOpen(ino)) await this.sizes.raise(ino);
+  }
+
   /** A new worker calls it when it answers the kernel. Never rejects. */
   dropInheritedPages(): Promise<void> {
     return this.content.latePages.dropInherited();

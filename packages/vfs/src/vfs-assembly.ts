@@ -185,6 +185,8 @@ export abstract class VfsAssembly {
   #listenToParts(seals: Seals, logger: Logger): void {
     this.references.onClosed = (ino) => this.remote.closed(ino);
     this.references.inherit();
+    // Another mount may have changed these since the kernel has heard of their sizes.
+    for (const { ino } of this.openFiles.files.all()) this.leases.contest(ino);
     this.stakes.inherit(this.entries.openForWriting);
     this.locks.onLost = (handle) => this.lockGuard.lose(handle);
     this.durability.onWait = () => this.remote.hurry();

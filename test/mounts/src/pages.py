@@ -10,6 +10,7 @@ import os
 import platform
 import random
 import re
+import signal
 import struct
 import sys
 import time
@@ -277,7 +278,62 @@ def polled():
     run_all(*[(job,) for job in [append, read, poll, poll, spin] * 2])
 
 
+def beside_map():
+    """One program stores to its half of a page through a map, and another writes its half directly."""
+    path, end = f"{here}/page", time.monotonic() + rounds
+    put(path, bytes(page))
+
+    def store():
+        with mmap.mmap(os.open(path, os.O_RDWR), page) as memory:
+            while time.monotonic() < end:
+                memory[:8] = os.urandom(8)
+
+    def write():
+        file = os.open(path, os.O_RDWR | os.O_DIRECT)
+        while time.monotonic() < end:
+            os.pwrite(file, data := os.urandom(8), page // 2)
+            expect("the bytes of a write that has returned", os.pread(file, 8, page // 2), data)
+
+    run_all((store,), (write,))
+
+
+def cut_at_rest():
+    """Files stay open through a cut. Then a reader that does not ask for the size meets a recall."""
+    for turn in range(rounds):
+        put(f"{there}/{turn}", b"x" * 75_000)
+    files = [[os.open(f"{mount}/{turn}", os.O_RDONLY) for turn in range(rounds)] for mount in (here, there)]
+    start, (pipe_out, pipe_in) = forks.Barrier(2), os.pipe()
+
+    def read():
+        for file in files[0]:
+            start.wait()
+            expect("the length", len(os.read(pipe_out, os.splice(file, pipe_in, 2 * page, offset_src=69_900))), 100)
+
+    def recall():
+        for file in files[1]:
+            start.wait()
+            time.sleep(random.random() / 1000)
+            os.utime(file)
+
+    for turn in range(rounds):
+        os.fstat(files[0][turn])
+        os.truncate(f"{there}/{turn}", 70_000)
+    run_all((read,), (recall,))
+
+
+def killed():
+    """The kernel has an old size of an open file when a new worker gets the lease to write."""
+    put(f"{here}/log", b"a")
+    log, start = os.open(f"{here}/log", os.O_WRONLY | os.O_APPEND), os.open(f"{here}/log", os.O_WRONLY | os.O_DIRECT)
+    with open(f"{there}/log", "ab") as other:
+        other.write(b"bbb")
+    os.kill(int(sys.argv[5]), signal.SIGKILL)
+    os.pwrite(start, b"A", 0)
+    os.write(log, b"c")
+    expect("the log", content(f"{there}/log"), b"Abbbc")
+
+
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
-cases["polled"] = polled
+cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

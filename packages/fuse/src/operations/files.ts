@@ -145,14 +145,15 @@ function mayContinue({ pageBytes, maxWriteBytes }: Context, offsetBytes: number,
 /** fuse_write_in: | handle 8 | offset 8 | size 4 | write flags 4 | lock owner 8 | flags 4 | padding 4 |, data. */
 function write(context: Context, request: Request): void {
   const handle = request.u64(0);
-  const data = request.view(writeInBytes, request.u32(16));
+  let data = request.view(writeInBytes, request.u32(16));
   const offsetBytes = request.offset64(8);
   const { ino } = request;
   const isDirect = (request.u32(20) & directLockOwner) !== 0;
   let options = writeOptions(context, request);
+  if (options.fromPageCache) data = context.unreturnedWrites.applyTo(ino, offsetBytes, data);
   let appends = false;
   // The kernel chooses the offset of an append. Where another mount writes too, it may not know the end.
-  if (!options.fromPageCache && context.vfs.isShared(ino)) {
+  if (!options.fromPageCache && (context.vfs.isShared(ino) || context.sizes.mayBeTooLarge(ino))) {
     appends = (request.u32(32) & openFlag.append) !== 0;
     const callAppends = (): boolean => (appends = appendsByCall(request.pid) ?? appends);
     options = { ...options, appends, callAppends, mayContinue: mayContinue(context, offsetBytes, data.length, isDirect) };
@@ -163,6 +164,9 @@ function write(context: Context, request: Request): void {
   if (isDirect && !context.hasWritebackCache) context.sizes.writesDirectly(ino, request.pid);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
   if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
+  // The kernel writes no byte behind its size back, so an append needs none of this.
+  if (isDirect && seen instanceof Promise && !appends && (request.u32(32) & openFlag.append) === 0)
+    context.unreturnedWrites.add(ino, offsetBytes, data, seen);
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;
@@ -181,11 +185,14 @@ function flush(context: Context, request: Request): void {
 
 /** fuse_release_in: | handle 8 | flags 4 | release flags 4 | lock owner 8 |. */
 function release(context: Context, request: Request): void {
+  const { ino } = request;
   const released = context.vfs.release(request.u64(0));
-  context.directWrites.released(request.ino);
+  context.directWrites.released(ino);
   context.failedWrites.released(request.u64(0));
   context.readerCloses.released(request.u64(0));
-  context.sizes.released(request.ino);
+  const forgetSizes = (): void => context.sizes.released(ino);
+  if (released instanceof Promise) released.then(forgetSizes, forgetSizes);
+  else forgetSizes();
   context.answer(request, released, replyEmpty, null);
 }
 

@@ -51,6 +51,9 @@ interface FilePages {
   droppedCount: number;
   /** What was read since the first drop after the last write. Null without such a drop. */
   refilled: { beginBytes: number; endBytes: number } | null;
+  /** The largest size under an earlier lease. The kernel may still have it. */
+  sizeBytesMax: number;
+  isSizeUnknown: boolean;
 }
 
 export function allPagesOf(ino: InodeNumber): Pages {
@@ -79,9 +82,11 @@ export class KernelPages {
   }
 
   #fileOf(ino: InodeNumber): FilePages {
-    let file = this.#files.get(ino);
-    if (file === undefined)
-      this.#files.set(ino, (file = { requests: new Map(), drops: new Set(), toldCount: 0, fillCount: 0, droppedCount: 0, refilled: null }));
+    const known = this.#files.get(ino);
+    if (known !== undefined) return known;
+    const counts = { toldCount: 0, fillCount: 0, droppedCount: 0, sizeBytesMax: 0 };
+    const file: FilePages = { requests: new Map(), drops: new Set(), refilled: null, isSizeUnknown: false, ...counts };
+    this.#files.set(ino, file);
     return file;
   }
 
@@ -150,14 +155,28 @@ export class KernelPages {
     for (const onRequest of this.#files.get(request.pages.ino)?.drops ?? []) onRequest(request);
   }
 
+  /** The lease of the open file ends. Infinity: nobody knows which size the kernel has. */
+  mayKeepSize(ino: InodeNumber, sizeBytes: number): void {
+    const file = this.#fileOf(ino);
+    if (sizeBytes === Infinity) file.isSizeUnknown = true;
+    else file.sizeBytesMax = Math.max(file.sizeBytesMax, sizeBytes);
+  }
+
+  /** A short answer has told the kernel where the file ends. */
+  knowsEnd(ino: InodeNumber): void {
+    Object.assign(this.#fileOf(ino), { sizeBytesMax: 0, isSizeUnknown: false });
+  }
+
   /**
-   * The kernel takes the size of a file that another mount has cut from a short answer, but not
-   * after a drop, and would then show zeros there. A cut shows in a request for whole pages behind
-   * the end, or in the size that the file had when the request came.
+   * Whether the answer to a read ends before the kernel's size. That shows in a request for whole
+   * pages behind the end, or in a size that the file has had.
    */
-  wouldShowZeros({ pages, hasMetDrop }: PageRequest, sizeBytes: number, earlierSizeBytes: number): boolean {
-    const isCut = endOf(pages) - this.#pageBytes >= sizeBytes || Math.min(endOf(pages), earlierSizeBytes) > sizeBytes;
-    return isCut && (hasMetDrop === true || this.isDropping(pages.ino));
+  cutShownBy(pages: Pages, sizeBytes: number, earlierSizeBytes: number): "yes" | "perhaps" | "no" {
+    const endBytes = endOf(pages);
+    if (endBytes <= sizeBytes) return "no";
+    const file = this.#files.get(pages.ino);
+    if (endBytes - this.#pageBytes >= sizeBytes || Math.max(earlierSizeBytes, file?.sizeBytesMax ?? 0) > sizeBytes) return "yes";
+    return file?.isSizeUnknown === true ? "perhaps" : "no";
   }
 
   /** For a drop that stalls. It then goes around the reads that fetch a record too. */
@@ -193,6 +212,7 @@ export class KernelPages {
     const file = this.#fileOf(ino);
     const onGone = this.onAbandon(ino);
     file.droppedCount = file.fillCount;
+    file.isSizeUnknown = true;
     const last = file.requests.size > 0 && this.#tell(file, { kind: "inode", ino });
     return Promise.all([last, this.#drop(file, allPagesOf(ino), true)]).then(onGone);
   }

@@ -116,7 +116,12 @@ test("a drop waits for a read that fetches a record, until that needs more", asy
   cache.pages.waits(request, false);
   await dropped;
   // The file had 768 bytes when the request came.
-  expect([256, 768, 900].map((sizeBytes) => cache.pages.wouldShowZeros(request, sizeBytes, 768))).toEqual([true, false, false]);
+  expect([256, 768, 900].map((sizeBytes) => cache.pages.cutShownBy(request.pages, sizeBytes, 768))).toEqual(["yes", "no", "no"]);
+  expect(request.hasMetDrop).toBe(true);
+  cache.pages.mayKeepSize(ino, 1_000);
+  expect(cache.pages.cutShownBy(request.pages, 900, 0), "a size under an earlier lease").toBe("yes");
+  cache.pages.knowsEnd(ino);
+  expect(cache.pages.cutShownBy(request.pages, 900, 0)).toBe("no");
 });
 
 test("a write learns that a drop and a read may have replaced its bytes", async () => {

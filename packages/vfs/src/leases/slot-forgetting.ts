@@ -113,8 +113,9 @@ function release(parts: SlotForgettingParts, lease: GrantedLease, { kept, isAhea
   const { state, leases, references, remote } = parts;
   const writable = new Set(kept.filter(({ mode }) => mode === "write").map(({ key }) => key));
   const isUnused = state.inUse(lease.key)?.every((ino) => writable.has(ino)) === true;
-  if (lease.mode === "none") state.dropUnleased(lease.key);
   const open = lease.mode === "none" ? openOf(parts, lease.key).filter((ino) => !leases.isHeld(ino)) : [];
+  for (const ino of open) parts.kernelPages.mayKeepSize(ino, state.peekInode(ino)?.inode?.sizeBytes ?? 0);
+  if (lease.mode === "none") state.dropUnleased(lease.key);
   for (const ino of open) assert(!parts.kernelPages.mayHaveAny(ino), "a release leaves no valid page in the kernel");
   if (isAhead && isUnused) mustPassNoWrite(parts, [lease], writable);
   references.report(open);

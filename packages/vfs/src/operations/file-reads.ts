@@ -2,7 +2,7 @@
  * Reads a file: from its inode, from the writes that the mount still has, or from the server. The
  * kernel never sees bytes past the size.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { CachedInode } from "../cache/inode-cache.ts";
@@ -11,6 +11,7 @@ import { cutResult, emptyResult, memoryResult } from "../cache/read-results.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
+import { CutReads } from "../leases/cut-reads.ts";
 import type { KernelPages, PageRequest } from "../leases/kernel-pages.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { LatePages } from "../outages/late-pages.ts";
@@ -23,6 +24,7 @@ import type { FileHandle } from "./handles.ts";
 import type { MappedWrites } from "./mapped-writes.ts";
 
 export interface FileReadsParts {
+  readonly clock: Clock;
   readonly reader: DataReader;
   readonly state: PartialState;
   readonly attempts: Attempts;
@@ -51,6 +53,7 @@ export class FileReads {
   readonly #runs: WriteRuns;
   readonly #staked: StakedContent;
   readonly #kernelPages: KernelPages;
+  readonly #cuts: CutReads;
   readonly #leases: Leases;
   readonly #atimes: AccessTimes;
   readonly #mapped: MappedWrites;
@@ -70,6 +73,7 @@ export class FileReads {
     this.#runs = parts.runs;
     this.#staked = parts.staked;
     this.#kernelPages = parts.kernelPages;
+    this.#cuts = new CutReads(parts);
     this.#leases = parts.leases;
     this.#atimes = parts.atimes;
     this.#mapped = parts.mapped;
@@ -90,10 +94,8 @@ export class FileReads {
       if (request !== null) this.#kernelPages.mustFollowWrites(pages);
       const result = this.#leases.runForPages(file.ino, false, () => {
         const { sizeBytes } = openInodeOf(this.#state, file.ino);
-        // After a read-ahead the kernel asks again, and then takes the size.
-        if (mayShowZeros && request !== null && this.#kernelPages.wouldShowZeros(request, sizeBytes, earlierSizeBytes))
-          throw quickError("IO", `another mount has cut inode ${file.ino} during this read`);
-        return this.readAt(file, offsetBytes, lengthBytes, wait);
+        const read = (): Awaitable<ReadResult> => this.readAt(file, offsetBytes, lengthBytes, wait);
+        return mayShowZeros && request !== null ? this.#cuts.run(request, sizeBytes, earlierSizeBytes, read) : read();
       });
       if (request === null) return result;
       request.hasRun = true;
