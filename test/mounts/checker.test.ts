@@ -57,7 +57,8 @@ async function check(cluster: NodeCluster): Promise<string | null> {
   const hogCount = checker.hasHog ? 2 * availableParallelism() : 0;
   for (let count = 0; count < hogCount; count++) spawn("sh", ["-c", "while :; do :; done"], { env, stdio: "ignore" });
 
-  const child = spawn("python3", [...program, "--seconds", String(checker.seconds), ...paths], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const flags = ["--seconds", String(checker.seconds), ...(checker.hasKills ? ["--kills"] : [])];
+  const child = spawn("python3", [...program, ...flags, ...paths], { env, stdio: ["ignore", "pipe", "pipe"] });
   const ended = once(child, "exit");
   let [findings, killCount, roundCount] = ["", 0, 0];
   child.stderr.on("data", (chunk: Buffer) => (findings += chunk.toString()));

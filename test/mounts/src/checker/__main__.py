@@ -7,7 +7,7 @@ the choices of each process. The machine decides their order.
 The run lasts until the time is over and the minimum of work is done. It prints when a round
 begins and ends. It exits with 1 after a wrong result.
 """
-import argparse, mmap, os, random, signal, sys, time, traceback
+import argparse, errno, mmap, os, random, signal, sys, time, traceback
 from contextlib import contextmanager
 from files import APPENDS, WRITES, plan_files
 from oracle import FORKS, Ledger, Wrong, shared_numbers
@@ -28,6 +28,7 @@ class Run:
     def __init__(self, options):
         self.seed, self.paths, self.without = options.seed, options.paths, options.without.split(",")
         self.seconds, self.round_seconds = options.seconds, options.round_seconds
+        self.has_kills = options.kills
         self.process_count = PROCESSES_PER_MOUNT * len(self.paths)
         self.began = time.monotonic()
         self.barrier, self.guard = FORKS.Barrier(self.process_count), FORKS.Lock()
@@ -101,7 +102,9 @@ class Process:
         try:
             yield
         except (Wrong, OSError) as error:
-            if ledger is None or not ledger.is_spoiled:
+            # A killed worker can cost dirty pages, and the msync that has to store them says so.
+            is_told = self.run.has_kills and getattr(error, "errno", 0) == errno.EIO and self.run.note_of(self.rank).startswith("write by map")
+            if not is_told and (ledger is None or not ledger.is_spoiled):
                 self.run.report(self.rank, error if isinstance(error, Wrong) else traceback.format_exc(-2))
             if ledger is not None:
                 ledger.is_spoiled = True
@@ -191,6 +194,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--round-seconds", type=float, default=2.5)
     parser.add_argument("--without", default="", help="names of ways, with commas")
+    parser.add_argument("--kills", action="store_true", help="workers of the mounts get killed meanwhile")
     parser.add_argument("paths", nargs="+")
     run = Run(parser.parse_args())
     children = [FORKS.Process(target=lambda rank=rank: Process(run, rank).play()) for rank in range(run.process_count)]
