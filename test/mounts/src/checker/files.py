@@ -78,7 +78,9 @@ class SharedFile:
         if self.ledger.write_count > write_count:
             self.process.count("read beside a write")
         if len(found) < min(length, size_min - offset):
-            raise Wrong(f"the file ends after {len(found)} of these bytes, but it had {size_min} bytes before the call")
+            # Smaller sizes everywhere mean lost bytes, and not only an old view.
+            sizes = [os.stat(f"{path}/{self.name}").st_size for path in self.run.paths]
+            raise Wrong(f"the file ends after {len(found)} of these bytes, but it had {size_min} bytes before the call, and now has {sizes}")
         if found:
             self.ledger.saw_size(offset + len(found))
         return found
