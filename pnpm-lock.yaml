@@ -514,6 +514,12 @@ importers:
         specifier: workspace:*
         version: link:../vfs
 
+  packages/guesses:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+
   packages/library:
     dependencies:
       '@cfs/api':
@@ -839,6 +845,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/guesses':
+        specifier: workspace:*
+        version: link:../guesses
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -1061,6 +1070,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/guesses':
+        specifier: workspace:*
+        version: link:../guesses
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace

@@ -106,6 +106,15 @@ test("the layers of the engine import only downwards, also their types", () => {
   expect(findings("features/a.ts", "../b.ts")).toHaveLength(1);
 });
 
+test.each([
+  ["vfs", "leases", "kernel"],
+  ["session", "format", "server"],
+])("so do the layers of %s", (name, lower, upper) => {
+  const findings = (from: string, to: string): readonly string[] =>
+    check(circleRule, { [`packages/${name}/src/${from}/a.ts`]: `import type { T } from "../${to}/b.ts";` });
+  expect([findings(upper, lower).length, findings(lower, upper).length]).toEqual([0, 1]);
+});
+
 test("a pure core imports core and itself only", () => {
   const path = "packages/membership/src/swim/a.ts";
   expect(check(arrowRule, { [path]: 'import "@cfs/core";\nimport "./b.ts";\nimport "node:fs";\nimport "../x.ts";' })).toEqual([

@@ -1,15 +1,33 @@
 /**
  * The folders of some packages are layers too: no chain of imports may lead from one of them back
  * to it. The linter sees only circles of files, and none through types. For the same reason, this
- * file keeps the imports of the engine pointing downwards.
+ * file keeps the imports of engine, vfs and session pointing downwards.
  */
 import { dirname, join } from "node:path";
 import { folderOf, importsOf } from "./arrows.ts";
 import { type Finding, isTestFile, type Project } from "./project.ts";
 
 const layeredPackages: readonly string[] = ["server"];
-/** From the bottom. All else in the package is the assembly, which lies above them. */
-const engineLayers: readonly string[] = ["shards", "io", "upkeep", "features"];
+/** From the bottom. All else in a package is its assembly, which lies above them. */
+const layersByPackage: Readonly<Record<string, readonly string[]>> = {
+  engine: ["shards", "io", "upkeep", "features"],
+  vfs: [
+    "ports",
+    "hand-over",
+    "leases",
+    "backlog",
+    "cache",
+    "commands",
+    "quotas",
+    "conflicts",
+    "kernel",
+    "stakes",
+    "operations",
+    "outages",
+    "applier",
+  ],
+  session: ["format", "writes", "leases", "stakes", "locks", "rates", "earlier", "client", "server"],
+};
 
 interface Edge {
   readonly from: string;
@@ -48,9 +66,9 @@ function engineImports(project: Project): readonly Finding[] {
     );
 }
 
-function upwardImports(project: Project): readonly Finding[] {
-  const heightOf = (folder: string): number => (engineLayers.includes(folder) ? engineLayers.indexOf(folder) : engineLayers.length);
-  return edgesOf(project, "engine")
+function upwardImports(project: Project, name: string, layers: readonly string[]): readonly Finding[] {
+  const heightOf = (folder: string): number => (layers.includes(folder) ? layers.indexOf(folder) : layers.length);
+  return edgesOf(project, name)
     .filter(({ from, to }) => heightOf(to) > heightOf(from))
     .map(({ from, to, path, start }) => ({
       path,
@@ -60,7 +78,8 @@ function upwardImports(project: Project): readonly Finding[] {
 }
 
 export function circleRule(project: Project): readonly Finding[] {
-  return [...folderCircles(project), ...engineImports(project), ...upwardImports(project)];
+  const upward = Object.entries(layersByPackage).flatMap(([name, layers]) => upwardImports(project, name, layers));
+  return [...folderCircles(project), ...engineImports(project), ...upward];
 }
 
 function folderCircles(project: Project): readonly Finding[] {

@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { assert } from "@cfs/core";
 import { cacheFlagsOf, ClusterMount, programArguments, run, withNodes } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { checker, seed, whySkipped } from "../settings.ts";
 
 const program = ["-B", join(import.meta.dirname, "src/checker"), "--seed", String(seed), "--without", checker.without];
@@ -49,7 +49,7 @@ async function kill(cluster: NodeCluster, turn: number): Promise<void> {
 }
 
 /** Returns what has gone wrong, or null. */
-async function check(cluster: NodeCluster): Promise<string | null> {
+async function check(cluster: NodeCluster, seconds: number): Promise<string | null> {
   const env = cluster.environment;
   const paths = cluster.mounts.map(({ path }) => join(path, "checked"));
   await mkdir(join(paths[0] ?? "", "tight"), { recursive: true });
@@ -57,7 +57,7 @@ async function check(cluster: NodeCluster): Promise<string | null> {
   const hogCount = checker.hasHog ? 2 * availableParallelism() : 0;
   for (let count = 0; count < hogCount; count++) spawn("sh", ["-c", "while :; do :; done"], { env, stdio: "ignore" });
 
-  const flags = ["--seconds", String(checker.seconds), ...(checker.hasKills ? ["--kills"] : [])];
+  const flags = ["--seconds", String(seconds), ...(checker.hasKills ? ["--kills"] : [])];
   const child = spawn("python3", [...program, ...flags, ...paths], { env, stdio: ["ignore", "pipe", "pipe"] });
   const ended = once(child, "exit");
   let [findings, killCount, roundCount] = ["", 0, 0];
@@ -88,7 +88,17 @@ describe.skipIf(whySkipped("the checker") !== null)("a read returns what was wri
   test("on four mounts", () =>
     withNodes({ nodes: checker.serverCount, drives: checker.serverCount === 1 ? 3 : 2 }, async (cluster) => {
       for (const name of ["m0", "m1", "m2", "m3"]) await (checker.hasNamespaces ? mountInNamespace(cluster, name) : cluster.mount(name));
-      const findings = await check(cluster);
+      const findings = await check(cluster, checker.seconds);
       expect(findings === null, findings ?? "").toBe(true);
     }));
+
+  test("without any guess, on mounts that cannot see their callers", async () => {
+    vi.stubEnv("CFS_GUESSES", "off");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await withNodes({ nodes: 1, drives: 3 }, async (cluster) => {
+      for (const name of ["m0", "m1", "m2", "m3"]) await mountInNamespace(cluster, name);
+      const findings = await check(cluster, checker.seconds / 3);
+      expect(findings === null, findings ?? "").toBe(true);
+    });
+  });
 });

@@ -68,7 +68,6 @@ export {
   modeAllows,
   modeLeft,
   nameKeyCount,
-  nextNamesMax,
   posixLockEndMax,
   slotOfKey,
 } from "./lease.ts";

@@ -59,9 +59,6 @@ export function slotOfKey(key: LeaseKey): number {
 export const nameKeyCount: number = 2 ** 28;
 export const firstNameKey: number = 2 ** 36 * shardKeyCount;
 
-/** A request for a name can ask for so many more. */
-export const nextNamesMax = 64;
-
 export function isNameKey(key: LeaseKey): boolean {
   return key >= firstNameKey && key < firstNameKey + nameKeyCount * shardKeyCount;
 }
@@ -90,8 +87,7 @@ export interface GrantedLease extends Lease {
 export interface Recall extends GrantedLease {
   /**
    * Only for slots. `split`: another mount wants one inode, so the mount may keep leases on single
-   * inodes. `unused`: another mount works through the slot, so the mount reduces its leases on
-   * inodes that are not open to `mode`. That is a hint, which nobody waits for, with number 0.
+   * inodes. `unused` is a hint of servers before 0.5.0, which mounts ignore.
    * `stake` is for a file, and has the number of a stake (docs/internals/stakes.md).
    */
   readonly kind?: "split" | "unused" | "stake";

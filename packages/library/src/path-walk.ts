@@ -112,7 +112,7 @@ export class PathWalk {
 
   /** `mayLag`: the times and counts of a directory do not matter, so its writers can go on. */
   async lookup({ parent, name }: Place, mayLag: boolean = true): Promise<Attributes> {
-    if (name !== "" && name !== ".") return this.hold(await this.#vfs.lookup(parent, name, this.#caller, mayLag));
+    if (name !== "" && name !== ".") return this.hold(await this.#vfs.lookup(parent, name, this.#caller, mayLag ? "path" : undefined));
     if (name === ".") await this.#vfs.access(parent, constants.X_OK, this.#caller);
     return (await this.#vfs.getAttributes(parent, false, () => mayLag)).attributes;
   }

@@ -14,8 +14,8 @@ export {
 } from "./format/blocks-format.ts";
 export type { BlocksRequest, PushedName } from "./format/blocks-format.ts";
 export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, PlanStride, StoredPiece } from "./format/plan-format.ts";
-export { groupThresholds } from "./write-group.ts";
-export type { GroupThresholds } from "./write-group.ts";
+export { groupThresholds } from "./writes/write-group.ts";
+export type { GroupThresholds } from "./writes/write-group.ts";
 export { allottedBytesMax, streamBytesMax } from "./format/allotment-format.ts";
 export type { Allotment } from "./format/allotment-format.ts";
 export { version as keptChangesFormat } from "./client/kept-changes.ts";

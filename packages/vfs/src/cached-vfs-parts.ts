@@ -1,9 +1,9 @@
 /** What a `CachedVfs` is built on, and what it reports of itself. */
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import type { Slabs } from "./commands/write-memory.ts";
-import type { ContentCache } from "./content-cache.ts";
 import type { HandOver } from "./hand-over/hand-over.ts";
-import type { DataReader, Remote } from "./remote.ts";
+import type { ContentCache } from "./ports/content-cache.ts";
+import type { DataReader, Remote } from "./ports/remote.ts";
 
 export interface CachedVfsParts {
   readonly remote: Remote;

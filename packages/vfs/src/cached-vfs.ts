@@ -12,16 +12,15 @@
 import type { CfsError, InodeNumber, Name } from "@cfs/core";
 import { capabilityName, fileSizeMax, setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
-import { andThen } from "./and-then.ts";
 import type { CachedVfsHoldings } from "./cached-vfs-parts.ts";
-import type { StoredFile } from "./content-cache.ts";
-import { allPagesOf } from "./leases/kernel-pages.ts";
-import { canRead, canWrite } from "./operations/handles.ts";
-import type { FileHandle } from "./operations/handles.ts";
+import { canRead, canWrite } from "./hand-over/handles.ts";
+import type { FileHandle } from "./hand-over/handles.ts";
+import { allPagesOf } from "./kernel/kernel-pages.ts";
 import type { Created } from "./operations/open-files.ts";
 import { sortedListing } from "./operations/sorted-listing.ts";
 import type { SortedListing } from "./operations/sorted-listing.ts";
-import { VfsAssembly } from "./vfs-assembly.ts";
+import { andThen } from "./ports/and-then.ts";
+import type { StoredFile } from "./ports/content-cache.ts";
 import type {
   AttributeChange,
   Awaitable,
@@ -33,6 +32,7 @@ import type {
   FileSystemStatistics,
   GuardedVfs,
   LockRange,
+  LookupUse,
   NewNode,
   OpenFile,
   QuotaAdvance,
@@ -40,7 +40,8 @@ import type {
   VfsWait,
   ViewedRange,
   WriteOptions,
-} from "./vfs.ts";
+} from "./ports/vfs.ts";
+import { VfsAssembly } from "./vfs-assembly.ts";
 
 export class CachedVfs extends VfsAssembly implements GuardedVfs {
   readonly sorted: SortedListing = sortedListing(this, this.remote);
@@ -60,8 +61,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     };
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry> {
-    const result = this.tree.lookup(parent, name, caller, isLocking, isLocking === true ? this.forgetting.remote.dark : undefined);
+  lookup(parent: InodeNumber, name: Name, caller: Caller, use?: LookupUse): Awaitable<Entry> {
+    const result = this.tree.lookup(parent, name, caller, use !== undefined, use === "path" ? this.forgetting.remote.dark : undefined);
     return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
@@ -430,12 +431,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     if (!this.options.isReadOnly) this.references.reapAll();
     this.lazyAtimes.close();
     this.shares.close();
-    await Promise.all([
-      this.pool.close(),
-      this.fetcher.namePrefetch?.close(),
-      this.fetcher.leasePrefetch?.close(),
-      this.fetcher.inlinePrefetch?.close(),
-    ]);
+    await Promise.all([this.pool.close(), this.fetcher.prefetch.close()]);
     await Promise.all([this.quotas.close(), this.syncAll()]);
   }
 }

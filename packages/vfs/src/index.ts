@@ -19,7 +19,7 @@ export type {
   RemoteListener,
   SortedQuery,
   ParkedChange,
-} from "./remote.ts";
+} from "./ports/remote.ts";
 export type {
   AttributeChange,
   Attributes,
@@ -41,12 +41,13 @@ export type {
   VfsWait,
   WriteOptions,
   DurableScope,
-} from "./vfs.ts";
+} from "./ports/vfs.ts";
 export { isSwapName, oldSwapName, swapName } from "./operations/name-swaps.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
 export type { SortedEntry, SortedListing, SortedPage } from "./operations/sorted-listing.ts";
-export type { Basis, SeenInode } from "./outages/basis.ts";
-export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
+export type { Basis, SeenInode } from "./ports/basis.ts";
+export type { Conflict, Conflicts } from "./conflicts/conflicts.ts";
+export type { Finding } from "./ports/finding.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
 export type { SnapshotFile, SnapshotOptions, SnapshotPlace } from "./snapshots/snapshot-files.ts";
@@ -61,8 +62,8 @@ export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts
 export { tracedVfs } from "./traced-vfs.ts";
 export { overridden, subtreeVfs } from "./subtree-vfs.ts";
 export { retainUntil, retentionOf, setLegalHold } from "./retention.ts";
-export type { FoundPlace } from "./quotas/quota-remote.ts";
-export { markedTime, markOf } from "./applier/ctime-marks.ts";
+export type { FoundPlace } from "./ports/quota-remote.ts";
+export { markedTime, markOf } from "./ports/ctime-marks.ts";
 export type { ChangeTerms } from "./commands/command-runner.ts";
 export type { LiveTree } from "./applier/live-tree.ts";
 export { mayCopy, pagesOf } from "./applier/tree-source.ts";
@@ -78,6 +79,6 @@ export {
   loseKeptSession,
 } from "./hand-over/kept-handles.ts";
 export type { Shelf, ShelfRecord } from "./hand-over/shelves.ts";
-export type { ContentCache, StoredFile } from "./content-cache.ts";
-export type { FetchedName, NameWish } from "./remote.ts";
-export type { Crossed } from "./remote.ts";
+export type { ContentCache, StoredFile } from "./ports/content-cache.ts";
+export type { FetchedName, NameWish } from "./ports/remote.ts";
+export type { Crossed } from "./ports/remote.ts";

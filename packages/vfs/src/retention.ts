@@ -8,7 +8,7 @@ import { unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { legalHoldName, retainUntilName, xattrLocks } from "@cfs/namespace";
 import type { RetentionLock } from "@cfs/namespace";
-import type { Caller, Vfs } from "./vfs.ts";
+import type { Caller, Vfs } from "./ports/vfs.ts";
 
 /** Locks the file, or moves its date on. An earlier date than it has is NOT_PERMITTED. */
 export async function retainUntil(vfs: Pick<Vfs, "setXattr">, ino: InodeNumber, untilSec: number, caller: Caller): Promise<void> {

@@ -8,7 +8,7 @@
 import { CfsError, rootInode, shownInode, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { HandOver } from "./hand-over/hand-over.ts";
-import type { Awaitable, Caller, Entry, Invalidation, Vfs } from "./vfs.ts";
+import type { Awaitable, Caller, Entry, Invalidation, Vfs } from "./ports/vfs.ts";
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -111,8 +111,7 @@ export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, name
   let listener: Vfs["onInvalidate"] = null;
   return {
     ...inner,
-    lookup: (parent, name, caller, isLocking) =>
-      name === ".." ? parentOf(parent, caller) : above(inner.lookup(parent, name, caller, isLocking)),
+    lookup: (parent, name, caller, use) => (name === ".." ? parentOf(parent, caller) : above(inner.lookup(parent, name, caller, use))),
     getAttributes: (ino, isExact, isForRights) => above(inner.getAttributes(ino, isExact, isForRights)),
     setAttributes(ino, change, caller) {
       const entry = inner.setAttributes(ino, change, caller);

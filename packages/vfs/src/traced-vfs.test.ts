@@ -2,8 +2,8 @@
 import { tracing } from "@cfs/core";
 import type { Span, Tracer } from "@cfs/core";
 import { expect, onTestFinished, test } from "vitest";
+import type { Vfs } from "./ports/vfs.ts";
 import { tracedVfs } from "./traced-vfs.ts";
-import type { Vfs } from "./vfs.ts";
 
 class Fake {
   readonly #change = Promise.resolve();

@@ -6,7 +6,7 @@
  */
 import { endWith, tracing } from "@cfs/core";
 import type { Span, SpanFields, Tracer } from "@cfs/core";
-import type { Vfs } from "./vfs.ts";
+import type { Vfs } from "./ports/vfs.ts";
 
 type Role = "question" | "change" | "sync";
 type Method = (...args: unknown[]) => unknown;

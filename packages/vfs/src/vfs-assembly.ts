@@ -1,56 +1,54 @@
 /** Builds the parts of a `CachedVfs`, and connects them with each other and with the session. */
 import { CfsError } from "@cfs/core";
-import type { InodeNumber, Logger } from "@cfs/core";
+import type { InodeNumber, LeaseKey, Logger } from "@cfs/core";
+import { DirectoryShares } from "@cfs/guesses";
 import { LiveTree } from "./applier/live-tree.ts";
+import { Durability } from "./backlog/durability.ts";
+import { freeingShape, SendWindow } from "./backlog/send-window.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
 import { PartialState } from "./cache/partial-state.ts";
-import { DirectoryPrefetch } from "./cache/prefetch.ts";
 import { RecentStatistics } from "./cache/recent-statistics.ts";
-import { WalkAhead } from "./cache/walk-ahead.ts";
 import type { CachedVfsParts } from "./cached-vfs-parts.ts";
 import { Attempts } from "./commands/attempts.ts";
 import { CommandRunner } from "./commands/command-runner.ts";
-import { Durability } from "./commands/durability.ts";
 import { InodeNumbers } from "./commands/inode-numbers.ts";
+import type { LockGuard } from "./commands/lock-guard.ts";
 import { RootFiles } from "./commands/root-files.ts";
-import { freeingShape, SendWindow } from "./commands/send-window.ts";
 import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
-import { DirectoryShares } from "./leases/directory-shares.ts";
-import { KernelPages } from "./leases/kernel-pages.ts";
+import { Conflicts } from "./conflicts/conflicts.ts";
+import { Entries } from "./kernel/entries.ts";
+import { KernelPages } from "./kernel/kernel-pages.ts";
+import { OpenSizes } from "./kernel/open-sizes.ts";
+import { References } from "./kernel/references.ts";
+import { forgetLease, givingBack } from "./kernel/slot-forgetting.ts";
+import type { SlotForgettingParts } from "./kernel/slot-forgetting.ts";
+import { WrittenPages } from "./kernel/written-pages.ts";
 import { Leases } from "./leases/leases.ts";
-import { Seals } from "./leases/seals.ts";
-import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
-import type { SlotForgettingParts } from "./leases/slot-forgetting.ts";
-import { LoadMeter } from "./load-meter.ts";
 import { DirectoryListing } from "./operations/directory-listing.ts";
-import { Entries } from "./operations/entries.ts";
 import { FileContent } from "./operations/file-content.ts";
 import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
-import type { LockGuard } from "./operations/lock-guard.ts";
+import { LoadMeter } from "./operations/load-meter.ts";
 import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
-import { OpenSizes } from "./operations/open-sizes.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
 import type { ReadPermitsParts } from "./operations/read-permits.ts";
-import { References } from "./operations/references.ts";
+import { Seals } from "./operations/seals.ts";
 import { StoredFiles } from "./operations/stored-files.ts";
 import { Tree } from "./operations/tree.ts";
-import { Conflicts } from "./outages/conflicts.ts";
 import { LateChanges } from "./outages/late-changes.ts";
-import { sessionEvents } from "./outages/session-events.ts";
+import { quotasOf } from "./ports/quota-remote.ts";
+import type { Remote } from "./ports/remote.ts";
+import type { Invalidation } from "./ports/vfs.ts";
 import { QuotaGate } from "./quotas/quota-gate.ts";
-import { quotasOf } from "./quotas/quota-remote.ts";
-import type { Remote } from "./remote.ts";
+import { sessionEvents } from "./session-events.ts";
 import { StakedContent } from "./stakes/staked-content.ts";
 import { Stakes } from "./stakes/stakes.ts";
-import { WrittenPages } from "./stakes/written-pages.ts";
-import { inlinePrefetchOptions, leasePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
+import { withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
-import type { Invalidation } from "./vfs.ts";
 
 interface KernelParts extends Pick<SlotForgettingParts, "invalidate" | "kernelPages" | "onUnleased"> {
   readonly writtenPages: WrittenPages;
@@ -98,20 +96,20 @@ export abstract class VfsAssembly {
     const { remote, clock, logger, handOver } = parts;
     const options = withDefaults(settings);
     const leases: Leases = (this.leases = new Leases({
-      ...givingBack(clock, () => this.forgetting),
+      clock,
+      ...givingBack(() => this.forgetting),
       take: (wanted) => remote.takeLeases(wanted),
-      sendHeldBack: () => this.content.atimes.directories.sendAll(),
       isDark: (key) => remote.dark?.has(key) === true,
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),
     }));
     const lazyAtimes = (this.lazyAtimes = new LazyAtimes(clock));
-    const entries = (this.entries = new Entries({ leases, lazyAtimes }, options));
+    const entries = (this.entries = new Entries({ clock, leases, lazyAtimes }, options));
     const windows = { window: parts.isShared === true ? new SendWindow(clock) : null, freeingWindow: new SendWindow(clock, freeingShape) };
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, ...windows, remote });
     const state = (this.state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
-    state.shares = this.shares = new DirectoryShares({ clock, remote, leases, state, durableSeq: () => durability.durableSeq });
-    const fetcher = new Fetcher({ remote, state, durability, leases });
+    this.shares = this.#shareDirectories(parts);
+    const fetcher = new Fetcher({ clock, remote, state, durability, leases }, options.cache);
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases, handOver);
     const numbers = new InodeNumbers({ remote, logger, leases });
     const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts, handOver }, options);
@@ -144,11 +142,7 @@ export abstract class VfsAssembly {
       options,
     );
     this.ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
-    const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
-    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
-    fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
-    fetcher.leasePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, leasePrefetchOptions(options));
-    fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
+    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk: fetcher.walk });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     this.#listenToParts(seals, logger);
     const { errors } = this.openFiles;
@@ -165,6 +159,13 @@ export abstract class VfsAssembly {
     remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load });
   }
 
+  #shareDirectories({ clock, remote }: CachedVfsParts): DirectoryShares {
+    const { state, leases } = this;
+    state.canShare = () => remote.sharesWork === true;
+    const isInUse = (key: LeaseKey): boolean => state.isInUse(key as InodeNumber);
+    return (state.shares = new DirectoryShares({ clock, leases, isInUse, filesOf: (key) => state.filesOf(key) }));
+  }
+
   #kernelParts({ clock }: CachedVfsParts, options: CachedVfsOptions, attempts: Attempts): KernelParts {
     const invalidate: KernelParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
     return {
@@ -178,7 +179,7 @@ export abstract class VfsAssembly {
 
   /** Not where this mount writes too: its requests would end the stakes of all writers. */
   #followSizes(inos: readonly InodeNumber[]): void {
-    const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.isContested(ino));
+    const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.wasTaken(ino));
     for (const ino of this.openFiles.onlyRead(wanted)) this.sizes.raise(ino).catch(() => undefined); // It never rejects.
   }
 

@@ -1,9 +1,8 @@
 /** What a mount can be told; every field has a default. */
+import { countsMax } from "./backlog/durability.ts";
 import { cacheBudgetDefaults } from "./cache/partial-state.ts";
 import type { CacheBudgets } from "./cache/partial-state.ts";
-import type { PrefetchOptions } from "./cache/prefetch.ts";
-import { countsMax } from "./commands/durability.ts";
-import type { AtimeMode } from "./operations/attributes.ts";
+import type { AtimeMode } from "./kernel/attributes.ts";
 
 export interface CachedVfsOptions {
   readonly cache: CacheBudgets;
@@ -56,23 +55,4 @@ export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { rea
 
 export function withDefaults(settings: CachedVfsSettings): CachedVfsOptions {
   return { ...cachedVfsDefaults, ...settings, cache: { ...cacheBudgetDefaults, ...settings.cache } };
-}
-
-export function namePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
-  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inodes / 2), Math.floor(cache.names / 2));
-  // A full cache stays a little below its budgets.
-  const fits: PrefetchOptions["fits"] = ({ inodes, names }, count) =>
-    count <= cache.namesPerDirectory && inodes + count < 0.9 * cache.inodes && names + count < 0.9 * cache.names;
-  return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500, fits };
-}
-
-/** For known names of files that others had. The first misses make them give all leases back. */
-export function leasePrefetchOptions(options: CachedVfsOptions): PrefetchOptions {
-  return { ...namePrefetchOptions(options), missesMin: 6, entriesPerMiss: 100 };
-}
-
-export function inlinePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
-  // At 2 KiB a file, what is fetched fills half of the budget.
-  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inlineBytes / 4096));
-  return { withInline: true, pageEntries: 250, entriesMax, entriesPerMiss: 500 };
 }

@@ -33,7 +33,7 @@ function lookup(context: Context, request: Request): void {
     context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
   else {
     const found = context.sizes.whenSafe(
-      vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, true),
+      vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, "path"),
       pid,
     );
     const judged = (entry: Entry): Awaitable<Entry> => judgeFound(context, ino, name, entry, pid);

@@ -69,7 +69,7 @@ class Nodes {
 
   lookup(parent: VfsNode, name: FileName, user: User): Promise<VfsNode> {
     return this.run("lookup", user, async ({ vfs, caller, ending }) => {
-      const { ino, kind } = (await vfs.lookup(this.ino(parent), nameOf(name), caller, true)).attributes;
+      const { ino, kind } = (await vfs.lookup(this.ino(parent), nameOf(name), caller, "path")).attributes;
       const node: VfsNode = {
         kind,
         [Symbol.dispose]: () => (this.#inodes.delete(node) && !ending.aborted ? vfs.forget(ino, 1) : undefined),

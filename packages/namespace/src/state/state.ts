@@ -6,31 +6,31 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { Topology } from "../spreads/spreads.ts";
-import type { FigureState } from "../figures/figure-state.ts";
-import type { LoggedParcels } from "../references/logged-parcels.ts";
-import type { RestState } from "../rests/rest-state.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
-import type { TierTasks } from "../tier/tier-tasks.ts";
-import type { Comparison } from "./comparison.ts";
+import type { FigureState } from "../figures/figure-state.ts";
 import type { MoveLog } from "../figures/move-log.ts";
 import type { CacheCounters } from "../keep/cache-changes.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
+import type { LoggedParcels } from "../references/logged-parcels.ts";
 import type { ReferenceState } from "../references/reference-state.ts";
+import type { RestState } from "../rests/rest-state.ts";
 import type { FrozenState } from "../screening/frozen-state.ts";
 import type { LedgerState } from "../snapshots/ledger-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
+import type { Topology } from "../spreads/spreads.ts";
+import type { TierTasks } from "../tier/tier-tasks.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import type { TrashState } from "../trash/trash-state.ts";
 import type { TreeState } from "../trees/tree-state.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
+import type { Comparison } from "./comparison.ts";
 import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 
 export type Missing =
@@ -47,7 +47,11 @@ export class NotCached extends Error {
   readonly missing: Missing;
 
   constructor(missing: Missing) {
-    super(`not cached: ${missing.kind}`);
+    // Each command across shards throws some, and nobody reads their costly stacks.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    super("not cached");
+    Error.stackTraceLimit = stackTraceLimit;
     this.missing = missing;
   }
 }

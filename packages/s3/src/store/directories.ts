@@ -66,7 +66,7 @@ export async function firstEntries(
 /** A walk begins at the bucket's inode, so it cannot tell that the bucket is gone. */
 async function mustExist({ vfs, ino, name }: Bucket): Promise<void> {
   try {
-    if ((await vfs.getAttributes(ino, false)).attributes.nlink > 0) return;
+    if ((await vfs.getAttributes(ino, false, () => true)).attributes.nlink > 0) return;
   } catch (reason) {
     if (!isGone(reason)) throw reason;
   }

@@ -7,7 +7,7 @@ import { ManualClock } from "@cfs/core/testing";
 import { MemoryServer } from "@cfs/testkit";
 import { checkLinearizable, History, type Model } from "@cfs/testkit/linearizability";
 import { SimRandom } from "@cfs/testkit/sim";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DirectGateway, type Reply, turn } from "../testing/direct-gateway.ts";
 
 /** The value 0 means no object. A condition of 0 is If-None-Match, and any other is If-Match. */
@@ -159,6 +159,19 @@ const seeds = Array.from({ length: process.env["CFS_LONG"] === "1" ? 1000 : 20 }
 
 test("the history of two gateways is linearizable", { timeout: 600_000 }, async () => {
   for (const seed of seeds) expect(await problemsOf(seed), `seed ${seed}`).toEqual([]);
+});
+
+test("gateways that put different keys share their directory, and recall it no more", async () => {
+  const run = new Run(2, () => {});
+  const [first] = run.gateways as [DirectGateway];
+  const putAll = (round: string) => async (gateway: DirectGateway, rank: number) => {
+    for (let at = 0; at < 20; at++) expect((await gateway.put(`a/b/${round}-${rank}-${at}`, [Buffer.from("text")])).code).toBeNull();
+  };
+  await run.during(first.prepare(), false);
+  await run.during(Promise.all(run.gateways.map(putAll("meet"))), false);
+  const recalls = vi.spyOn(run.server.sharing.leases, "onRecall");
+  await run.during(Promise.all(run.gateways.map(putAll("shared"))), false);
+  expect(recalls.mock.calls).toEqual([]);
 });
 
 test.for(Object.entries(bugs))("it finds the planted bug %s", { timeout: 600_000 }, async ([, plant]) => {

@@ -36,9 +36,10 @@ export async function despiteRaces<T>(attempt: () => Promise<T | undefined>): Pr
   throw new S3Error("SlowDown", "Others keep changing this key. Send the request again.");
 }
 
+/** No reply shows the times or counts of a directory, so several gateways can share one. */
 export async function findEntry(vfs: Vfs, parent: InodeNumber, name: Name, caller: Caller): Promise<Attributes | null> {
   try {
-    const { attributes } = await vfs.lookup(parent, name, caller);
+    const { attributes } = await vfs.lookup(parent, name, caller, "rights");
     vfs.forget(attributes.ino, 1);
     return attributes;
   } catch (reason) {

@@ -5,9 +5,9 @@
  * coordinator resumes the session, and the vfs redoes the commands that no server has applied.
  */
 import type { GrantedLease, Logger } from "@cfs/core";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import type { CommandStream, SessionNow } from "./command-stream.ts";
 import type { SessionMessage } from "./connections.ts";
+import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import type { Lane } from "./lane.ts";
 import type { ClaimFlags, Lanes } from "./lanes.ts";
 import type { LeaseClock } from "./lease-clock.ts";

@@ -7,17 +7,17 @@ import { CfsError, waitAtMost } from "@cfs/core";
 import type { QuotaNews } from "@cfs/namespace";
 import type { ReceivedFrame } from "@cfs/rpc";
 import type { Backlog } from "@cfs/vfs";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
-import { decodeServerMessage } from "../format/server-format.ts";
-import { encodeClientMessage } from "../format/session-format.ts";
-import type { ServerMessage } from "../format/server-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
 import type { Routes } from "../format/map-format.ts";
+import { decodeServerMessage } from "../format/server-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import { encodeClientMessage } from "../format/session-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
+import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Lane } from "./lane.ts";
 import { Lanes } from "./lanes.ts";
+import type { SessionClientParts } from "./session-parts.ts";
 import { addressOfShard, ShardRoutes } from "./shard-routes.ts";
 import type { RouteEvents } from "./shard-routes.ts";
-import type { SessionClientParts } from "./session-parts.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 /**

@@ -4,8 +4,8 @@ import { ManualClock } from "@cfs/core/testing";
 import type { Connection, Frame } from "@cfs/rpc";
 import { expect, test } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
+import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Lane } from "./lane.ts";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
 
 function twoLanes() {
   const sent: string[] = [];

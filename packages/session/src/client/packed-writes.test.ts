@@ -6,8 +6,8 @@ import type { Write } from "@cfs/namespace";
 import type { Connection, Frame } from "@cfs/rpc";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
+import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Lane } from "./lane.ts";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
 import type { SegmentSender, SentSegment } from "./packed-writes.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };

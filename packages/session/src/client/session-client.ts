@@ -13,7 +13,7 @@ import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
 import type { FrontReport } from "../format/front-report-format.ts";
-import { FixedLanes } from "../earlier/fixed-lanes.ts";
+import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";

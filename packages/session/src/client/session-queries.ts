@@ -126,8 +126,8 @@ export abstract class SessionQueries {
     return decodeDirentReply((await this.ask({ kind: "dirent", parent, name, withInline, lease })).body);
   }
 
-  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter, next }: NameWish): Promise<FetchedName[]> {
-    const request = { kind: "dirent", parent, name, withInline, lease, mayShare: true, next, ...(isWriter && { isWriter }) } as const;
+  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter }: NameWish): Promise<FetchedName> {
+    const request = { kind: "dirent", parent, name, withInline, lease, mayShare: true, ...(isWriter && { isWriter }) } as const;
     return decodeNameReply((await this.ask(request)).body);
   }
 
@@ -152,6 +152,7 @@ export abstract class SessionQueries {
     return decodeSortedReply((await this.ask({ kind: "sorted", parent, ...query })).body);
   }
 
+  /** Only mounts before 0.5.0 ask this. Tests ask it in their place. */
   async fetchNewNames(parent: InodeNumber, since: NamesMark): Promise<NewNamesAnswer> {
     return decodeNewNamesReply((await this.ask({ kind: "names", parent, since })).body);
   }

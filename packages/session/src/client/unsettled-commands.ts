@@ -16,7 +16,7 @@ import type { Frame } from "@cfs/rpc";
 import type { Basis, LateChange, ParkedChange } from "@cfs/vfs";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
-import { UnappliedWrites } from "../unapplied-writes.ts";
+import { UnappliedWrites } from "../writes/unapplied-writes.ts";
 import { fates } from "./kept-changes.ts";
 import type { KeptChanges, KeptRecord } from "./kept-changes.ts";
 

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import type { Hello } from "../server/link-owner.ts";
+import type { Hello } from "../format/session-format.ts";
 import type { RelayedLocks } from "./lock-relay.ts";
 import { MountAdapter } from "./mount-adapter.ts";
 import type { AdaptedLink } from "./mount-adapter.ts";

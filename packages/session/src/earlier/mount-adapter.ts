@@ -16,9 +16,8 @@ import { ListsAhead, splitLists } from "../format/long-lists.ts";
 import type { Routes } from "../format/map-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, Hello } from "../format/session-format.ts";
 import { fileKey, parseKey } from "../locks/lock-table.ts";
-import type { Hello } from "../server/link-owner.ts";
 import { LockRelay } from "./lock-relay.ts";
 import type { RelayedLocks } from "./lock-relay.ts";
 

@@ -52,31 +52,21 @@ export function decodeDirentReply(body: Uint8Array): ListedInode | null {
 
 /** It is true while the mount has the lease with this number. */
 interface LeasedName {
-  readonly name: Name;
   readonly leaseNumber: number;
   readonly found: ListedInode | null;
 }
 
 /** Names of a shared directory, each | number of its lease v | exists u8 | entry, or name |. */
-export function encodeNameReply(names: readonly LeasedName[], withInline: boolean): Uint8Array {
-  const writer = shared.begin();
-  for (const { name, leaseNumber, found } of names) {
-    const isFull = writer.length + names.length * direntBytesMax > pageBytesMax;
-    if (found === null) writer.varint(leaseNumber).u8(0).latin1(name);
-    else encodeListed(writer.varint(leaseNumber).u8(1), isFull ? { ...found, inode: null } : found, withInline);
-  }
+export function encodeNameReply(name: Name, { leaseNumber, found }: LeasedName, withInline: boolean): Uint8Array {
+  const writer = shared.begin().varint(leaseNumber);
+  if (found === null) writer.u8(0).latin1(name);
+  else encodeListed(writer.u8(1), found, withInline);
   return writer.take();
 }
 
-export function decodeNameReply(body: Uint8Array): LeasedName[] {
+export function decodeNameReply(body: Uint8Array): LeasedName {
   const reader = new ByteReader(body, "name reply");
-  const names: LeasedName[] = [];
-  while (reader.remaining > 0) {
-    const leaseNumber = reader.varint();
-    const found = reader.u8() === 0 ? null : decodeListed(reader);
-    names.push({ name: found?.dirent.name ?? (reader.latin1() as Name), leaseNumber, found });
-  }
-  return names;
+  return { leaseNumber: reader.varint(), found: reader.u8() === 0 ? null : decodeListed(reader) };
 }
 
 export function encodeDirectoryReply(entries: readonly ListedInode[], isEnd: boolean, withInline: boolean): Uint8Array {

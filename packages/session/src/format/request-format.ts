@@ -1,7 +1,7 @@
 /** The requests of a session (session-format.ts): | kind u8 | … |. Kinds are only added, at the end. */
-import { CfsError, nextNamesMax, unreachable } from "@cfs/core";
+import { CfsError, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
-import { nameBytesMax, readCut } from "@cfs/namespace";
+import { readCut } from "@cfs/namespace";
 import type { StakeRequest, WatchQuery } from "@cfs/namespace";
 import { readStore, writeStore } from "./allotment-format.ts";
 import type { AllotmentRequest } from "./allotment-format.ts";
@@ -45,8 +45,7 @@ export type Request =
   | StakeRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
-  /** `next` comes with `mayShare`: see `NameWish`. */
-  | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name; readonly next?: readonly Name[] })
+  | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
   | (RecordFlags & { readonly kind: "directory"; readonly parent: InodeNumber; readonly cookie: number; readonly limit: number })
   /** Names that came into the directory since the mark. */
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
@@ -139,17 +138,14 @@ function readFlags(reader: ByteReader): RecordFlags {
 
 function writeDirentRequest(writer: ByteWriter, request: Request & { readonly kind: "dirent" }): void {
   writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
-  if (request.mayShare === true) writer.list(request.next ?? [], (to, name) => to.latin1(name));
+  if (request.mayShare === true) writer.varint(0);
 }
 
 function readDirentRequest(reader: ByteReader): Request {
   const request = { kind: "dirent", parent: reader.varint() as InodeNumber, name: reader.latin1() as Name, ...readFlags(reader) } as const;
-  const count = request.mayShare === true ? reader.varint() : 0;
-  if (count === 0) return request;
-  if (count > nextNamesMax) throw new CfsError("CORRUPT", `${count} next names were asked for; at most ${nextNamesMax} are possible`);
-  const next = Array.from({ length: count }, () => reader.latin1() as Name);
-  if (next.some(({ length }) => length > nameBytesMax)) throw new CfsError("CORRUPT", `a next name has over ${nameBytesMax} bytes`);
-  return { ...request, next };
+  // A mount of 0.4.0 adds names that it may need next. It takes an answer without them.
+  for (let count = request.mayShare === true ? reader.varint() : 0; count > 0; count--) reader.latin1();
+  return request;
 }
 
 export function encodeRequest(writer: ByteWriter, request: Request): void {

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import type { Inode } from "@cfs/namespace";
 import { decodeDirectoryReply, decodeXattrReply, encodeDirectoryReply, encodeXattrReply } from "./reply-format.ts";
 import { decodeServerMessage, encodeServerMessage } from "./server-format.ts";
-import { decodeClientMessage, encodeClientMessage } from "./session-format.ts";
 import type { ServerMessage } from "./server-format.ts";
+import { decodeClientMessage, encodeClientMessage } from "./session-format.ts";
 import type { ClientMessage, Request } from "./session-format.ts";
 import { decodeStakeAnswer } from "./stake-format.ts";
 import { decodeSnapshotsReply, encodeSnapshotsReply } from "./view-format.ts";
@@ -40,7 +40,7 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   ino.map((key) => ({ kind: "lease", leases: [{ key, mode: "shared", number: 0, mayShare: true }] }) as const),
   fc
-    .record({ parent: ino, name, next: fc.array(name, { minLength: 1 }) }, { requiredKeys: ["parent", "name"] })
+    .record({ parent: ino, name })
     .map((place) => ({ kind: "dirent", ...place, withInline: true, lease: "writeAhead", mayShare: true, isWriter: true }) as const),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({

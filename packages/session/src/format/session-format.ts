@@ -154,6 +154,8 @@ export type ClientMessage =
   /** The answer to `leaving`: everything that this client had has been sent. */
   | { readonly type: "settled" };
 
+export type Hello = ClientMessage & { readonly type: "hello" };
+
 /**
  * One for the process: encoding is synchronous, and an ArrayBuffer for each message costs more than
  * the message.

@@ -20,7 +20,7 @@ class Bed {
   /** The result is filled when the request is granted. */
   ask(session: ClientId, key: LeaseKey, mode: HeldMode, isUrgent = false): GrantedLease[] {
     const granted: GrantedLease[] = [];
-    this.table.request(session, isUrgent ? { key, mode, isUrgent } : { key, mode }, (leases) => granted.push(...leases));
+    this.table.request(session, isUrgent ? { key, mode, isUrgent } : { key, mode }, (lease) => granted.push(lease));
     return granted;
   }
 
@@ -101,33 +101,6 @@ test("a holder is asked to split although its whole slot is recalled", () => {
   bed.ask(old, file(9), "write");
   bed.ask(bob, file(2), "write", true);
   expect(bed.recalls().map(({ kind }) => kind)).toEqual([undefined, "split"]);
-});
-
-test.each([
-  { mode: "read", count: 160, asked: 4 },
-  { mode: "write", count: 160, asked: 14 },
-] as const)("others give up unused leases for a session that sweeps through a slot: %j", ({ mode, count, asked }) => {
-  const bed = Bed.split(count, "write");
-  let number = 0;
-  while (number < count && !bed.recalls().some(({ kind }) => kind === "unused")) bed.ask(bob, file(++number), mode);
-  expect(number).toBe(asked);
-});
-
-test("a session that changes one file after the other may write all that only it reads", () => {
-  const bed = Bed.split(160, "read");
-  for (const number of [1, 201, 202, 203, 204, 205]) bed.table.tryTake(bob, file(number), "read");
-  for (const number of [201, 202, 203, 204]) bed.ask(bob, file(number), "write");
-  expect([bed.table.held(bob, file(205)), bed.table.held(bob, file(1))]).toEqual(["write", "read"]);
-});
-
-test("a session that changes one file after the other gets leases to write along, and others none from a listing", () => {
-  const bed = Bed.split(160, "read");
-  for (const number of [201, 202, 203]) bed.ask(bob, file(number), "write");
-  const along = (session: ClientId, number: number, isListed: boolean) => bed.table.tryAlong(session, file(number), isListed)?.mode;
-  expect([along(bob, 204, true), along(bob, 1, true)]).toEqual(["write", "read"]);
-  expect([along(ada, 205, true), along(ada, 205, false)]).toEqual([undefined, "read"]);
-  bed.table.nowMs = () => 60_000;
-  expect([along(bob, 206, true), along(ada, 207, true)]).toEqual(["read", "read"]);
 });
 
 test("a lease that is on its way to a session survives its split", () => {

@@ -12,12 +12,11 @@
  *     answer before it can release the lease.
  *  3. An urgent request never waits for a request for the whole slot.
  */
-import { isNameKey, isSlotKey, modeLeft, shardKeyCount, slotOfKey } from "@cfs/core";
+import { isSlotKey, modeLeft, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
+import { SharedDirectories } from "@cfs/guesses";
 import { Reaches } from "./reach.ts";
-import { SharedDirectories } from "./shared-directories.ts";
 import { SlotLeases } from "./slot-leases.ts";
-import { hasRival, Sweep } from "./sweeps.ts";
 
 /** A request that waits. */
 export interface LeaseWait {
@@ -55,11 +54,7 @@ interface Slot {
   readonly leases: SlotLeases;
   readonly reaches: Reaches;
   readonly queue: Waiting[];
-  sweeps: Map<ClientId, Sweep> | null;
 }
-
-/** So many leases of a sweep come with one reply. */
-const widenedMax = 4_096;
 
 export class LeaseTable {
   readonly #slots: Map<number, Slot> = new Map();
@@ -83,23 +78,21 @@ export class LeaseTable {
   onRecall: (session: ClientId, recall: Recall) => void = () => undefined;
 
   /**
-   * Calls `granted` when the session may use the key, at once where nobody stands in the way. More
-   * leases may come along. The result takes the request back; it does nothing after that.
+   * Calls `granted` when the session may use the key, at once where nobody stands in the way. The
+   * result takes the request back; it does nothing after that.
    */
-  request(session: ClientId, lease: WantedLease, granted: (leases: readonly GrantedLease[]) => void): () => void {
+  request(session: ClientId, lease: WantedLease, granted: (lease: GrantedLease) => void): () => void {
     const asked = this.#wanted(session, lease);
     const slot = this.#slot(asked.key);
     const mayShare = lease.mayShare === true && !isSlotKey(asked.key);
     const wanted: Wanted = mayShare && this.#isToShare(slot, asked) ? { ...asked, mode: "shared" } : asked;
-    const widens = wanted.mode !== "shared" && !isNameKey(wanted.key) && this.#noteSweep(slot, wanted);
-    const grant = (one: GrantedLease): void => granted(widens && !isSlotKey(one.key) ? [one, ...this.#widen(slot, session)] : [one]);
     const taken = this.tryTake(session, wanted.key, wanted.mode);
     if (taken !== null) {
-      grant(taken);
+      granted(taken);
       return () => undefined;
     }
     const ino = isSlotKey(lease.key) ? 0 : (lease.key as InodeNumber);
-    const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), otherModes: mayShare ? [asked.mode, "shared"] : [], granted: grant };
+    const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), otherModes: mayShare ? [asked.mode, "shared"] : [], granted };
     if (wanted.mode === "shared") this.#shareWaiting(slot, wanted.key);
     slot.queue.push(waiting);
     this.#pump(slot);
@@ -121,17 +114,20 @@ export class LeaseTable {
     const { session, key, mode } = wanted;
     if (slot.leases.get(session, key)?.mode === "shared") return true;
     if (slot.leases.covering(session, key, mode) !== null || isFree(slot, wanted) || !this.sharesWork(session)) return false;
-    return this.#directories.meet(session, key, mode === "write", this.nowMs(), this.isWrittenByOther(session, key as InodeNumber));
+    return this.#directories.meet(
+      key,
+      { session, isChange: mode === "write", isWritten: this.isWrittenByOther(session, key as InodeNumber) },
+      this.nowMs(),
+    );
   }
 
-  /** The session has asked for a name of a directory that it shares. True: that will go on. */
-  noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): boolean {
+  /** The session has asked for a name of a directory that it shares. */
+  noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): void {
     const leases = this.#slots.get(slotOfKey(directory))?.leases;
-    if (leases?.get(session, directory)?.mode !== "shared") return false;
+    if (leases?.get(session, directory)?.mode !== "shared") return;
     const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1 };
-    if (this.#directories.goesOn(directory, asker, this.nowMs())) return this.#directories.isBusy(directory);
+    if (this.#directories.goesOn(directory, asker, this.nowMs())) return;
     for (const recall of leases.recalls(session, directory, "none", true)) this.onRecall(session, recall);
-    return false;
   }
 
   isWrittenByOther(session: ClientId, ino: InodeNumber): boolean {
@@ -145,23 +141,9 @@ export class LeaseTable {
     return slot.leases.covering(session, wanted.key, mode) ?? (isFree(slot, wanted) ? this.#grant(slot, wanted) : null);
   }
 
-  /**
-   * A new lease for an inode that a reply shows, or null. `isListed`: nobody has named it. Such an
-   * inode gets none while another session works through the slot, and would have to recall it.
-   */
-  tryAlong(session: ClientId, ino: InodeNumber, isListed: boolean): GrantedLease | null {
-    const [held, sweeps] = [this.held(session, ino), this.#slots.get(slotOfKey(ino))?.sweeps];
-    if (held === "write" || held === "shared") return null;
-    if (sweeps) {
-      const [own, nowMs] = [sweeps.get(session), this.nowMs()];
-      if (isListed && hasRival(sweeps.values(), own, nowMs)) return null;
-      const ahead = own?.isChanging(nowMs) === true && !this.isReadOnly ? this.tryTake(session, ino, "write") : null;
-      if (ahead !== null) {
-        own?.noteAhead(nowMs);
-        return ahead;
-      }
-    }
-    return held === "none" ? this.tryTake(session, ino, "read") : null;
+  /** A new lease to read an inode that a reply shows, or null. */
+  tryAlong(session: ClientId, ino: InodeNumber): GrantedLease | null {
+    return this.held(session, ino) === "none" ? this.tryTake(session, ino, "read") : null;
   }
 
   /**
@@ -307,38 +289,6 @@ export class LeaseTable {
     return { session, key: own, mode: least === "none" ? "read" : least, isUrgent: isUrgent === true };
   }
 
-  /** Asks others to make way for a sweep. True: the reply should bring more leases along. */
-  #noteSweep(slot: Slot, { session, key, mode }: Wanted): boolean {
-    const { leases } = slot;
-    const foreignCount = leases.foreignInodeCount(session);
-    if (foreignCount === 0 || isSlotKey(key) || leases.covering(session, key, mode) !== null) return false;
-    // Such a lease comes along with a listing.
-    if (mode === "read" && leases.inTheWay(session, key, mode).length === 0) return false;
-    if (!this.reaches.covers(session, key)) return false;
-    const sweep = (slot.sweeps ??= new Map<ClientId, Sweep>()).get(session) ?? new Sweep();
-    slot.sweeps.set(session, sweep);
-    const step = sweep.note(key, mode, foreignCount, this.nowMs());
-    for (const other of step === "clear" ? leases.inTheWay(session, slot.number, mode) : [])
-      if (other !== session && this.knowsInodes(other))
-        this.onRecall(other, { key: slot.number, mode: leftBy(mode), number: 0, kind: "unused" });
-    if (step === "none" || mode === "read" || hasRival(slot.sweeps.values(), sweep, this.nowMs())) return false;
-    // Only its leases on inodes show which ones the session may want next.
-    const whole = leases.get(session, slot.number);
-    if (whole !== undefined) this.onRecall(session, { ...whole, mode: "none", kind: "split" });
-    return true;
-  }
-
-  /** The session may write the inodes that only it reads. */
-  #widen(slot: Slot, session: ClientId): GrantedLease[] {
-    const widened: GrantedLease[] = [];
-    for (const { key, mode } of slot.leases.of(session)) {
-      if (widened.length === widenedMax) break;
-      if (mode === "read" && isFree(slot, { session, key, mode: "write", isUrgent: false }))
-        widened.push(this.#number(slot, session, { key, mode: "write" }));
-    }
-    return widened;
-  }
-
   /** Serves the queue as far as holders allow, and asks those that do not. */
   #pump(slot: Slot): void {
     const { queue, leases } = slot;
@@ -393,7 +343,7 @@ export class LeaseTable {
     const slots = this.#bySession.get(session) ?? new Set();
     this.#bySession.set(session, slots);
     if (slot.leases.countOf(session) > 0) slots.add(slot);
-    else if (slots.delete(slot)) slot.sweeps?.delete(session);
+    else slots.delete(slot);
   }
 
   /** Returns the slots in which the session had leases. */
@@ -402,10 +352,7 @@ export class LeaseTable {
     const slots = new Set([...all].filter(({ number }) => within(number)));
     for (const slot of slots) all.delete(slot);
     if (all.size === 0) this.#bySession.delete(session);
-    for (const { leases, sweeps } of slots) {
-      leases.drop(session);
-      sweeps?.delete(session);
-    }
+    for (const { leases } of slots) leases.drop(session);
     return slots;
   }
 
@@ -413,8 +360,7 @@ export class LeaseTable {
     const number = slotOfKey(key);
     const { reaches } = this;
     let slot = this.#slots.get(number);
-    if (slot === undefined)
-      this.#slots.set(number, (slot = { number, leases: new SlotLeases(number, reaches), reaches, queue: [], sweeps: null }));
+    if (slot === undefined) this.#slots.set(number, (slot = { number, leases: new SlotLeases(number, reaches), reaches, queue: [] }));
     return slot;
   }
 }

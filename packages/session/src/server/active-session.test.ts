@@ -1,9 +1,9 @@
 import type { ClientId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
+import type { Hello } from "../format/session-format.ts";
 import { impliedVersion, keptUntilMs, mustHaveRoom, sessionsMax } from "./active-session.ts";
 import type { ActiveSession } from "./active-session.ts";
-import type { Hello } from "./link-owner.ts";
 
 const idOf = (number: number): ClientId => number.toString(16).padStart(32, "0") as ClientId;
 

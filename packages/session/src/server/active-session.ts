@@ -4,7 +4,8 @@
 import { CfsError, formatCount } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { sessionVersionWithSnapshots } from "../format/session-format.ts";
-import type { Hello, Rejected } from "./link-owner.ts";
+import type { Hello } from "../format/session-format.ts";
+import type { Rejected } from "./link-owner.ts";
 import type { SessionLink } from "./session-link.ts";
 
 /**

@@ -48,7 +48,7 @@ export function loadForRequest(shards: Logs, request: Request, cut?: number): Lo
     case "xattr":
       return isColdAt(shards, request.ino) ? prefetchInodes(statesOf(shards), [request.ino], { cut, xattrName: request.name }) : null;
     case "dirent":
-      return isColdAt(shards, request.parent) ? loadNames(shards, request, cut) : null;
+      return isColdAt(shards, request.parent) ? prefetchEntry(statesOf(shards), request.parent, request.name, { ...request, cut }) : null;
     case "directory":
     case "sorted":
       return isColdAt(shards, request.parent) ? prefetchInodes(statesOf(shards), [request.parent], { cut }) : null;
@@ -64,12 +64,6 @@ export function loadForRequest(shards: Logs, request: Request, cut?: number): Lo
     default:
       return null;
   }
-}
-
-function loadNames(shards: Logs, request: Request & { readonly kind: "dirent" }, cut?: number): Loading {
-  const { parent, name, next = [] } = request;
-  const waits = [name, ...next].flatMap((one) => prefetchEntry(statesOf(shards), parent, one, { ...request, cut }) ?? []);
-  return waits.length === 0 ? null : Promise.all(waits);
 }
 
 function loadBlocks(shards: Logs, { files }: Request & { readonly kind: "blockNames" }): Loading {

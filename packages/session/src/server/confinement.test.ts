@@ -5,9 +5,8 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import { expect, test } from "vitest";
 import { sessionVersion } from "../format/session-format.ts";
-import type { Request } from "../format/session-format.ts";
+import type { Hello, Request } from "../format/session-format.ts";
 import { Confinement } from "./confinement.ts";
-import type { Hello } from "./link-owner.ts";
 import { LinkRules } from "./link-rules.ts";
 import type { LinkRulesParts } from "./link-rules.ts";
 

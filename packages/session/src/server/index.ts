@@ -1,5 +1,6 @@
 /** The end of the sessions in the server. */
 export type * from "./ports.ts";
+export type { SegmentPiece } from "../writes/write-group.ts";
 export { isChildSession, newChildSession } from "./child-sessions.ts";
 export { ReadOnlySessions } from "./read-only-sessions.ts";
 export type { ReadableShard } from "./read-only-sessions.ts";

@@ -2,7 +2,7 @@
 import type { CfsError, ClientId, Clock, Logger } from "@cfs/core";
 import type { EarlierMounts } from "../earlier/earlier-mounts.ts";
 import type { ServerMessage } from "../format/server-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, Hello } from "../format/session-format.ts";
 import type { Allotments } from "./allotments.ts";
 import type { LinkLoad } from "./link-load.ts";
 import type { LinkRules } from "./link-rules.ts";
@@ -28,7 +28,6 @@ export interface SessionLinkParts extends CommandQueueParts {
   readonly figures: SessionFigures;
 }
 
-export type Hello = ClientMessage & { readonly type: "hello" };
 /** What a client says about itself. It has no place in the order of the session. */
 export type Notice = Extract<ClientMessage, { readonly type: "version" | "died" | "stuck" }>;
 export type Rejected = ServerMessage & { readonly type: "rejected" };

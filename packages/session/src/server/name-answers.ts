@@ -4,11 +4,10 @@
  * The last holder has released the name behind its commands. So the state has the answer, whatever
  * is on its way for other names of the directory.
  */
-import { isDefect, isLeaseToWrite, isSlotKey, slotOfKey } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, Name, WantedLease } from "@cfs/core";
+import { isLeaseToWrite, isSlotKey, slotOfKey } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, WantedLease } from "@cfs/core";
 import { isRecordLocked, nameCookie, nameKeyOf } from "@cfs/namespace";
 import type { Dirent, Inode } from "@cfs/namespace";
-import type { FetchedName } from "@cfs/vfs";
 import { encodeNameReply } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLog, ShardLogs } from "./ports.ts";
@@ -79,32 +78,15 @@ export class NameAnswers {
 
   #reply(request: NameRequest, clientId: ClientId, lease: GrantedLease): ReplyBody {
     const { shards, sharing, shown } = this.#parts;
-    const { parent, withInline, next = [] } = request;
-    const { state } = logOf(shards, parent);
-    const [names, leases]: [FetchedName[], GrantedLease[]] = [[], []];
-    const add = (name: Name, dirent: Dirent | null, granted: GrantedLease): void => {
-      leases.push(granted);
-      const found = dirent && {
-        dirent: { ...dirent, name, cookie: nameCookie(name) },
-        inode: shown(dirent.ino, withInline, clientId, leases),
-      };
-      if (found?.inode && granted.mode === "write") leases.push(...this.#toChange(clientId, parent, found.dirent));
-      names.push({ name, leaseNumber: granted.number, found });
+    const { parent, name, withInline } = request;
+    const [dirent, leases] = [logOf(shards, parent).state.dirent(parent, name), [lease]];
+    const found = dirent && {
+      dirent: { ...dirent, name, cookie: nameCookie(name) },
+      inode: shown(dirent.ino, withInline, clientId, leases),
     };
-    const first = state.dirent(parent, request.name);
-    add(request.name, first, lease);
-    const isWriter = request.isWriter === true || isLeaseToWrite(request.lease);
-    // A reader that misses names waits for a writer, and would take them away from it.
-    const getsNext = sharing.leases.noteName(clientId, parent, isWriter) && (isWriter || first !== null);
-    for (const name of getsNext ? next : []) {
-      const dirent = this.#guessed(request, name);
-      if (dirent === "unreadable") break;
-      // Here the work of another mount begins.
-      if ((dirent === null) !== (first === null)) break;
-      const granted = this.#takeIfFree(clientId, parent, name, isWriter);
-      if (granted !== null) add(name, dirent, granted);
-    }
-    return { errno: 0, body: encodeNameReply(names, withInline), leases };
+    if (found?.inode && lease.mode === "write") leases.push(...this.#toChange(clientId, parent, found.dirent));
+    sharing.leases.noteName(clientId, parent, request.isWriter === true || isLeaseToWrite(request.lease));
+    return { errno: 0, body: encodeNameReply(name, { leaseNumber: lease.number, found }, withInline), leases };
   }
 
   /** Who changes a name also changes its file. */
@@ -113,27 +95,5 @@ export class NameAnswers {
     if (kind === "directory" || slotOfKey(ino) !== slotOfKey(parent) || sharing.leases.held(clientId, ino) === "write") return [];
     const lease = sharing.tryTake(clientId, ino, "write");
     return lease === null ? [] : [lease];
-  }
-
-  /**
-   * Damage must show before a lease is granted. An error would not tell the mount of its leases.
-   */
-  #guessed({ parent, withInline }: NameRequest, name: Name): Dirent | null | "unreadable" {
-    const { shards } = this.#parts;
-    try {
-      const dirent = logOf(shards, parent).state.dirent(parent, name);
-      if (dirent !== null) findLog(shards, dirent.ino)?.state[withInline ? "inodeWithInline" : "inode"](dirent.ino);
-      return dirent;
-    } catch (reason) {
-      if (isDefect(reason)) throw reason;
-      return "unreadable";
-    }
-  }
-
-  /** Under a lease that the session has already, its own changes may still be on their way. */
-  #takeIfFree(clientId: ClientId, parent: InodeNumber, name: Name, isWriter: boolean): GrantedLease | null {
-    const [{ sharing }, key] = [this.#parts, nameKeyOf(parent, name)];
-    if (sharing.leases.held(clientId, key) !== "none" || this.#whenFinished({ parent, name }) !== null) return null;
-    return sharing.tryTake(clientId, key, isWriter ? "write" : "read");
   }
 }

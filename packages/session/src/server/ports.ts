@@ -37,6 +37,7 @@ import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
+import type { SegmentPiece } from "../writes/write-group.ts";
 
 /** One command for the log. */
 export interface Proposal extends SentCommand {
@@ -168,15 +169,6 @@ export interface Space {
   readonly windowBytes?: number;
   /** Null, or what an acknowledgement has to wait for. It never rejects. */
   whenAcknowledgeable?(): Promise<void> | null;
-}
-
-/** A range of a file that goes into a segment. */
-export interface SegmentPiece {
-  /** The bytes in order; borrowed until the segment is stored. */
-  readonly views: readonly Uint8Array[];
-  readonly lengthBytes: number;
-  readonly ino: InodeNumber;
-  readonly offsetBytes: number;
 }
 
 export interface StoredSegment {

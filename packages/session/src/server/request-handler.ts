@@ -30,7 +30,7 @@ import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
 import { NameAnswers } from "./name-answers.ts";
-import { NewNames } from "./new-names.ts";
+import { NewNames } from "../earlier/new-names.ts";
 import type {
   FilePlanner,
   FileReader,
@@ -309,7 +309,7 @@ export class RequestHandler {
         }
       });
     if (lease === "ifFree" && !sharing.mayRead(clientId, ino)) {
-      const free = sharing.tryAlong(clientId, ino, true);
+      const free = sharing.tryAlong(clientId, ino);
       if (free === null) throw new CfsError("BUSY", `another mount uses inode ${ino}`);
       safely([free]);
       return null;
@@ -345,12 +345,12 @@ export class RequestHandler {
   }
 
   /** The inode of an entry, when the session has a lease on it, or gets one now. */
-  #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[], isListed = false): Inode | null {
+  #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[]): Inode | null {
     const { shards, sharing } = this.#parts;
     // Whoever needs it asks for it, and waits.
     const log = findLog(shards, ino);
     if (log === null || log.whenUnlocked(ino) !== null) return null;
-    const lease = sharing.tryAlong(clientId, ino, isListed);
+    const lease = sharing.tryAlong(clientId, ino);
     if (lease !== null) granted.push(lease);
     return lease !== null || sharing.mayRead(clientId, ino) ? this.#inode(ino, withInline) : null;
   }
@@ -401,7 +401,7 @@ export class RequestHandler {
     mustBeAwaited(wait);
     const entries: ListedInode[] = [];
     for (const dirent of page) {
-      const inode = this.#shown(dirent.ino, withInline, clientId, granted, true);
+      const inode = this.#shown(dirent.ino, withInline, clientId, granted);
       // Removed since the page was read: the client's own command did that, so it knows.
       if (inode === null && this.#isGone(dirent.ino)) continue;
       entries.push({ dirent, inode });

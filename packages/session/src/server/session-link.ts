@@ -10,23 +10,23 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { isEarlierMount } from "../earlier/earlier-mounts.ts";
 import type { AdaptedLink, MountAdapter } from "../earlier/mount-adapter.ts";
+import { ListsAhead } from "../format/long-lists.ts";
 import { orphansReply } from "../format/orphans-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
-import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
-import { ListsAhead } from "../format/long-lists.ts";
+import { decodeClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, Hello } from "../format/session-format.ts";
 import { Allotments } from "./allotments.ts";
 import { Flushes } from "./flushes.ts";
 import { LinkCommands } from "./link-commands.ts";
 import { LinkLoad } from "./link-load.ts";
-import type { Hello, LinkOwner, Notice, OpenLink, Rejected, SessionLinkParts } from "./link-owner.ts";
+import type { LinkOwner, Notice, OpenLink, Rejected, SessionLinkParts } from "./link-owner.ts";
 import { LinkRequests } from "./link-requests.ts";
 import { LinkRules } from "./link-rules.ts";
+import { LinkShards } from "./link-shards.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { LinkWire } from "./link-wire.ts";
 import { welcomeOf } from "./welcome.ts";
-import { LinkShards } from "./link-shards.ts";
 
 /** What a connection has from its welcome on. */
 interface Welcomed {

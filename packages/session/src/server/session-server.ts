@@ -13,21 +13,22 @@ import { rulesWithSharedWork } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { EarlierMounts, isEarlierMount } from "../earlier/earlier-mounts.ts";
 import { mustKnowVersion, sessionVersionMin } from "../format/session-format.ts";
+import type { Hello } from "../format/session-format.ts";
 import { impliedVersion, mustFit, mustHaveRoom } from "./active-session.ts";
 import { Departures } from "./departures.ts";
 import type { SessionEnds } from "./departures.ts";
 import { whileFlushed } from "./flushes.ts";
 import type { NamedMount } from "./flushes.ts";
 import type { WatchedMount } from "./link-load.ts";
-import type { Admission, Hello, Notice, Rejected, SessionLinkParts } from "./link-owner.ts";
+import type { Admission, Notice, Rejected, SessionLinkParts } from "./link-owner.ts";
 import { RequestHandler } from "./request-handler.ts";
 import type { AnswerPorts } from "./request-handler.ts";
 import type { ConflictReport, Eviction, SessionInfo } from "./session-info.ts";
 import { SessionLink } from "./session-link.ts";
 import { SessionTable } from "./session-table.ts";
 import { logAt, openSessionIn, rulesVersionOf } from "./shard-logs.ts";
-import { UnlinkedFiles } from "./unlinked-files.ts";
 import { Summons } from "./summons.ts";
+import { UnlinkedFiles } from "./unlinked-files.ts";
 
 /** Clients have this long to send what they have before the server stops. */
 const farewellMs = 5_000;

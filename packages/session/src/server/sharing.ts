@@ -8,17 +8,17 @@
  */
 import { CfsError, modeAllows, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
+import type { LockMessage } from "../format/lease-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
-import { Reservations } from "../locks/reserved-locks.ts";
-import { SuspendedLocks } from "../locks/suspended-locks.ts";
-import type { TakenLocks } from "../locks/suspended-locks.ts";
-import type { ClientMessage } from "../format/session-format.ts";
-import type { LockMessage } from "../format/lease-format.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
 import { LockWaits } from "../locks/lock-waits.ts";
 import type { SharingWait } from "../locks/lock-waits.ts";
+import { Reservations } from "../locks/reserved-locks.ts";
+import { SuspendedLocks } from "../locks/suspended-locks.ts";
+import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { isStandIn, StakeTable } from "../stakes/stake-table.ts";
 import { lockOf, plainLock } from "./holdings.ts";
 import type { Holdings } from "./holdings.ts";
@@ -234,20 +234,18 @@ export class Sharing {
    */
   take(client: ClientId, wanted: readonly WantedLease[], granted: (leases: readonly GrantedLease[]) => void): () => void {
     const taken: GrantedLease[] = [];
-    let takenCount = 0;
     let cancel = (): void => undefined;
     let isCancelled = false;
     const next = (): void => {
-      const lease = wanted[takenCount];
+      const lease = wanted[taken.length];
       if (isCancelled) return;
       if (lease === undefined) return granted(taken);
-      const before = takenCount;
-      const giveUp = this.leases.request(client, lease, (leases) => {
-        taken.push(...leases);
-        takenCount++;
+      const before = taken.length;
+      const giveUp = this.leases.request(client, lease, (one) => {
+        taken.push(one);
         next();
       });
-      if (takenCount === before) cancel = giveUp;
+      if (taken.length === before) cancel = giveUp;
     };
     this.whenSettled(next, wanted[0]?.key);
     return () => {
@@ -262,8 +260,8 @@ export class Sharing {
   }
 
   /** See `LeaseTable.tryAlong`. */
-  tryAlong(client: ClientId, ino: InodeNumber, isListed: boolean): GrantedLease | null {
-    return this.#isInGrace(ino) || !this.hears(client, ino) ? null : this.leases.tryAlong(client, ino, isListed);
+  tryAlong(client: ClientId, ino: InodeNumber): GrantedLease | null {
+    return this.#isInGrace(ino) || !this.hears(client, ino) ? null : this.leases.tryAlong(client, ino);
   }
 
   /** No other session can have a change of the inode that has not arrived. */

@@ -1,6 +1,7 @@
 /** Answers the requests about stakes. The table decides; here is what it must know of the file. */
 import { CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
+import { pauseMs } from "@cfs/guesses";
 import { capabilityName, isRetained, isSealed, setGid, setUid } from "@cfs/namespace";
 import type { StakeAnswer, StakeRequest } from "@cfs/namespace";
 import { encodeStakeAnswer } from "../format/stake-format.ts";
@@ -17,7 +18,7 @@ export interface StakeRequestsParts {
 }
 
 const notNow = { kind: "refused", restMs: 0 } as const;
-const notSoon = { kind: "refused", restMs: 10_000 } as const;
+const notSoon = { kind: "refused", restMs: pauseMs } as const;
 
 export function answerStake(parts: StakeRequestsParts, request: StakeRequest, session: ClientId, send: SendReply): (() => void) | null {
   const { sharing } = parts;

@@ -3,8 +3,8 @@ import type { ClientId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage, encodeClientMessage, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
+import type { Hello } from "../format/session-format.ts";
 import { newChildSession } from "./child-sessions.ts";
-import type { Hello } from "./link-owner.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 
 function received(clientId: ClientId, isRepeatable: boolean): Hello {

@@ -7,11 +7,11 @@ import { CfsError, earliestMs, formatDuration, latestMs, Periodic, Serial } from
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { Suspension } from "@cfs/namespace";
 import { sessionVersionMin, sessionVersionWithDarkShards } from "../format/session-format.ts";
+import type { Hello } from "../format/session-format.ts";
 import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
 import { isChildSession } from "./child-sessions.ts";
-import type { Hello } from "./link-owner.ts";
 import type { OtherServers, ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
 

@@ -1,7 +1,7 @@
 /** What a server tells a client that it has admitted. */
 import type { Tenant } from "@cfs/namespace";
 import type { ServerMessage } from "../format/server-format.ts";
-import type { Hello } from "./link-owner.ts";
+import type { Hello } from "../format/session-format.ts";
 import type { OtherServers, ShardLogs, Space } from "./ports.ts";
 import { appliedAfter, rulesVersionOf } from "./shard-logs.ts";
 

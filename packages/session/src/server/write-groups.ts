@@ -8,7 +8,7 @@
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
 import type { Span } from "@cfs/core";
 import type { Write } from "@cfs/namespace";
-import { groupThresholds, WriteGroup } from "../write-group.ts";
+import { groupThresholds, WriteGroup } from "../writes/write-group.ts";
 import type { SegmentWriter, StoredSegment } from "./ports.ts";
 import { fullError } from "./write-space.ts";
 import type { WriteSpace } from "./write-space.ts";

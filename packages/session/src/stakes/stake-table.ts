@@ -8,11 +8,11 @@
  *  1. A file has stakes only while its stand-in has the lease. No two of them have a common byte.
  *  2. No request of a recalled stake waits. So the end of a stake never waits for another one.
  */
-import { assert, isSlotKey, OwnedRanges, RecentMap } from "@cfs/core";
+import { assert, isSlotKey, OwnedRanges } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, LeaseKey, Recall } from "@cfs/core";
+import { pauseMs, SharedFiles } from "@cfs/guesses";
 import type { Inode, StakeAnswer, StakeRequest } from "@cfs/namespace";
 import type { LeaseTable, LeaseWait } from "../leases/lease-table.ts";
-import { StakeRests, writesPerRecall } from "./stake-rests.ts";
 
 export interface StakeAsk {
   readonly session: ClientId;
@@ -38,10 +38,8 @@ interface StakedFile {
   readonly stakes: Set<Stake>;
   readonly ranges: OwnedRanges<Stake>;
   readonly waiting: Set<StakeAsk>;
-  /** Who has asked last, and how often in a row. */
+  /** Who has asked last. */
   asker: ClientId;
-  askCount: number;
-  stakedMs: number;
 }
 
 const standInPrefix = "writers of ";
@@ -52,14 +50,9 @@ const sessionStakesMax = 256;
 /** Of all files of the node: about 120 MiB. Above half of that, stakes end sooner. */
 const rangesMax = 1 << 20;
 const stakeRangesMin = 256;
-const lastWritersMax = 4_096;
 const waitingMax = 16_384;
-/** After so many requests in a row a mount is alone, and the lease saves it the round trips. */
-const lonelyAsksMax = 256;
-/** After so long without new stakes, readers are better off with leases and their caches. */
-const quietMs = 1_000;
 const refused: StakeAnswer = { kind: "refused", restMs: 0 };
-const refusedForLong: StakeAnswer = { kind: "refused", restMs: 3_000 };
+const refusedForLong: StakeAnswer = { kind: "refused", restMs: pauseMs };
 
 export function isStandIn(session: ClientId): boolean {
   return session.startsWith(standInPrefix);
@@ -71,9 +64,7 @@ export class StakeTable {
   readonly #bySession: Map<ClientId, Map<number, Stake>> = new Map();
   readonly #recalled: Set<Stake> = new Set();
   readonly #met: WeakMap<StakeAsk, Stake[]> = new WeakMap();
-  readonly #rests = new StakeRests();
-  /** Of files without stakes. A stand-in counts as another writer for all. */
-  readonly #lastWriters = new RecentMap<InodeNumber, { readonly session: ClientId; readonly atMs: number }>(lastWritersMax);
+  readonly #shares: SharedFiles = new SharedFiles();
   #rangeCount = 0;
 
   constructor(leases: LeaseTable) {
@@ -85,7 +76,6 @@ export class StakeTable {
     const refusal = this.#refusalOf(ask);
     if (refusal !== null) return ask.answer(refusal);
     const file = this.#files.get(ask.request.ino) ?? this.#open(ask);
-    file.askCount = file.asker === ask.session ? file.askCount + 1 : 1;
     file.asker = ask.session;
     file.waiting.add(ask);
     this.#serve(file, ask);
@@ -98,26 +88,27 @@ export class StakeTable {
 
   #refusalOf({ session, request }: StakeAsk): StakeAnswer | null {
     const [file, nowMs, { reaches }] = [this.#files.get(request.ino), this.#leases.nowMs(), this.#leases];
-    const restMs = this.#rests.leftMs(request.ino, nowMs);
+    const restMs = this.#shares.restMs(request.ino, nowMs);
     if (restMs > 0) return { kind: "refused", restMs };
-    if (file === undefined) return request.kind === "stake" && this.#isContended(session, request.ino) ? null : refused;
     // A tenant must not wait for another one, so a stand-in speaks for one tenant only.
-    if (reaches.of(session)?.root !== reaches.of(file.standIn)?.root || file.waiting.size >= waitingMax) return refusedForLong;
-    if (request.kind === "collect") return nowMs > file.stakedMs + quietMs ? refused : null;
-    return file.asker === session && file.askCount >= lonelyAsksMax ? refused : null;
-  }
-
-  /** A single writer takes the lease, also among readers. */
-  #isContended(session: ClientId, ino: InodeNumber): boolean {
-    const [last, atMs] = [this.#lastWriters.get(ino), this.#leases.nowMs()];
-    this.#lastWriters.set(ino, { session, atMs });
-    return (last !== undefined && last.session !== session && atMs <= last.atMs + quietMs) || this.#leases.isWrittenByOther(session, ino);
+    if (file !== undefined && (reaches.of(session)?.root !== reaches.of(file.standIn)?.root || file.waiting.size >= waitingMax))
+      return refusedForLong;
+    if (request.kind === "collect") return file !== undefined && this.#shares.letsRead(request.ino, nowMs) ? null : refused;
+    const hasOtherWriter = file !== undefined || this.#leases.isWrittenByOther(session, request.ino);
+    return this.#shares.letsWrite(request.ino, session, hasOtherWriter, nowMs) ? null : refused;
   }
 
   #open({ session, request: { ino } }: StakeAsk): StakedFile {
     const standIn = `${standInPrefix}${ino}` as ClientId;
-    const use = { asker: session, askCount: 0, stakedMs: this.#leases.nowMs() };
-    const file: StakedFile = { ino, standIn, lease: "asked", stakes: new Set(), ranges: new OwnedRanges(), waiting: new Set(), ...use };
+    const file: StakedFile = {
+      ino,
+      standIn,
+      lease: "asked",
+      stakes: new Set(),
+      ranges: new OwnedRanges(),
+      waiting: new Set(),
+      asker: session,
+    };
     this.#files.set(ino, file);
     this.#leases.reaches.set(standIn, this.#leases.reaches.of(session));
     this.#leases.request(standIn, { key: ino, mode: "write" }, (granted) => this.#soon(file, () => this.#leased(file, granted)));
@@ -129,10 +120,10 @@ export class StakeTable {
     queueMicrotask(() => (this.#files.get(file.ino) === file ? work() : undefined));
   }
 
-  #leased(file: StakedFile, granted: readonly GrantedLease[]): void {
-    for (const lease of granted) {
-      if (isSlotKey(lease.key)) this.#leases.keep(file.standIn, [{ ...lease, key: file.ino }]);
-      if (lease.key !== file.ino) this.#leases.release(file.standIn, { ...lease, mode: "none" });
+  #leased(file: StakedFile, lease: GrantedLease): void {
+    if (isSlotKey(lease.key)) {
+      this.#leases.keep(file.standIn, [{ ...lease, key: file.ino }]);
+      this.#leases.release(file.standIn, { ...lease, mode: "none" });
     }
     file.lease = "held";
     this.#goOn(file);
@@ -233,7 +224,6 @@ export class StakeTable {
     for (let at = offsetBytes; grantedCount < countMax; at += strideBytes, grantedCount++)
       if (at + recordBytes > freeEndBytes || !ranges.tryAdd(stake, at, at + recordBytes)) break;
     this.#rangeCount += ranges.countOf(stake) - before;
-    stake.file.stakedMs = this.#leases.nowMs();
     return grantedCount;
   }
 
@@ -243,9 +233,8 @@ export class StakeTable {
     if (stake?.file.ino !== ino) return;
     this.#remove(stake);
     // A recall of the lease counts once, however many stakes it ends.
-    const isLoss = stake.file.lease === "recalled" ? stake.file.stakes.size === 0 : stake.recall !== null;
-    if (writeCount >= writesPerRecall) this.#rests.noteGain(ino);
-    else if (isLoss) this.#rests.noteLoss(ino, this.#leases.nowMs());
+    const wasRecalled = stake.file.lease === "recalled" ? stake.file.stakes.size === 0 : stake.recall !== null;
+    this.#shares.released(ino, writeCount, wasRecalled, this.#leases.nowMs());
     this.#goOn(stake.file);
   }
 
@@ -263,7 +252,6 @@ export class StakeTable {
     if (file.stakes.size > 0 || (file.lease === "asked" && file.waiting.size > 0) || this.#files.get(file.ino) !== file) return;
     this.#files.delete(file.ino);
     this.#leases.drop(file.standIn);
-    this.#lastWriters.set(file.ino, { session: file.standIn, atMs: this.#leases.nowMs() });
     // They come behind those that have asked for the lease.
     for (const ask of file.waiting) this.ask(ask);
   }

@@ -7,7 +7,6 @@
  */
 import { lockEndMax, rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { nameCookie } from "@cfs/namespace";
 import type { Remote, VfsWait } from "@cfs/vfs";
 import { describe, expect, test } from "vitest";
 import { change, SuiteMount } from "./suite-mount.ts";
@@ -29,23 +28,6 @@ const slot = shardKeyOf(rootInode);
 const toWrite = [{ key: slot, mode: "write" }] as const;
 
 const commands: Readonly<Record<string, Case>> = {
-  "the names that came after a mark are known, and all of them without one": async (mount) => {
-    const [one, other] = [await mount(), await mount()];
-    const cookies = (...names: string[]): number[] => names.map((name) => nameCookie(name as Name));
-    const unmarked = { watch: 0, position: 0 };
-    await one.make("first");
-    await one.durable();
-    const all = await one.remote.fetchNewNames(rootInode, unmarked);
-    expect(all).toMatchObject({ isWhole: true, cookies: cookies("first") });
-    for (const name of ["second", "third"]) await other.make(name);
-    await other.durable();
-    const news = await one.remote.fetchNewNames(rootInode, all.mark);
-    expect(news).toMatchObject({ isWhole: false, cookies: cookies("second", "third") });
-    expect(await one.remote.fetchNewNames(rootInode, news.mark)).toMatchObject({ isWhole: false, cookies: [] });
-    const { watch } = news.mark;
-    expect(await one.remote.fetchNewNames(rootInode, { watch: watch + 1, position: 1 })).toMatchObject({ isWhole: true });
-  },
-
   "a request sees the commands before it": async (mount) => {
     const one = await mount();
     const ino = await one.make("file");

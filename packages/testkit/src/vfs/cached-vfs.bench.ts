@@ -110,10 +110,6 @@ class SinkRemote implements Remote {
   }
 
   fetchSorted(): Promise<never> {
-    return this.fetchNewNames();
-  }
-
-  fetchNewNames(): Promise<never> {
     throw new Error("the sink has no names");
   }
 

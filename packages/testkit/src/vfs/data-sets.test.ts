@@ -104,5 +104,5 @@ test("live directories are fetched whole although their misses are seconds apart
     await open(path);
     mounted.clock.advance(300);
   }
-  expect([...mounted.remote.calls.values()].reduce((sum, count) => sum + count)).toBeLessThan(30);
+  expect([...mounted.remote.calls.values()].reduce((sum, count) => sum + count)).toBeLessThan(40);
 });

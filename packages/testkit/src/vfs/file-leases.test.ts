@@ -73,15 +73,19 @@ test("a reader of another mount's files costs one recall", () =>
     expect(recalled).toHaveBeenCalledTimes(1);
   }));
 
-test("a mount that removes many files of another one soon stops asking, and leaves it its open file", () =>
+test("a mount that removes many files of another one soon needs no recalls, and leaves it its open file", () =>
   withTwo(async (one, other) => {
     const files = await makeFiles(one, 321);
     const open = files[320] as InodeNumber;
     await one.open(open, 0);
     const forgotten = forgottenBy(one);
     await other.list(rootInode, true);
-    for (let number = 0; number < 320; number++) await other.vfs.unlink(rootInode, `${number}` as Name, root);
-    expect(other.remote.callCount).toBeLessThan(40);
+    const recalled = vi.spyOn(one.vfs.leases, "recall");
+    for (let number = 0; number < 320; number++) {
+      await other.vfs.unlink(rootInode, `${number}` as Name, root);
+      await turn();
+    }
+    expect(recalled.mock.calls.length).toBeLessThan(15);
     expect(forgotten.has(open)).toBe(false);
   }));
 

@@ -2,9 +2,9 @@
 import { CfsError, isNameKey, rootInode, slotOfKey } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { KvState, nameKeyOf } from "@cfs/namespace";
+import { nameKeyOf } from "@cfs/namespace";
 import type { CachedVfsSettings } from "@cfs/vfs";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { MemoryServer } from "../memory-server.ts";
 import { Simulation } from "../sim/engine/simulation.ts";
 import { ada, Mounted, newDirectory, newFile, root, turn, whileTimePasses } from "./fixture.ts";
@@ -72,10 +72,10 @@ test.each(Object.entries(collectors))("%s sees a name that another mount has not
 
 test("a check of a path and other names wait for no other mount, and the kernel keeps nothing", () =>
   sharing(async (directory, one, other) => {
-    await other.vfs.lookup(rootInode, "all" as Name, root, true);
+    await other.vfs.lookup(rootInode, "all" as Name, root, "path");
     one.remote.pause();
     const entries = [
-      await other.vfs.lookup(rootInode, "all" as Name, root, true),
+      await other.vfs.lookup(rootInode, "all" as Name, root, "path"),
       await other.vfs.getAttributes(directory, true, () => true),
     ];
     for (const { validity } of entries) expect(validity).toEqual({ attributesMs: 0, entryMs: 0 });
@@ -90,7 +90,7 @@ test.each([
 ])("the kernel keeps %s under a steady lease, and forgets it before a rename", (_, isCollected) =>
   sharing(async (directory, one, other) => {
     const cached = async (): Promise<boolean[]> => {
-      const { validity } = await other.vfs.lookup(rootInode, "all" as Name, root, true);
+      const { validity } = await other.vfs.lookup(rootInode, "all" as Name, root, "path");
       return [validity.entryMs > 0, validity.attributesMs > 0];
     };
     if (isCollected) await Promise.all([one.attributes(directory), other.attributes(directory)]);
@@ -166,52 +166,6 @@ test("two names with one key stay two names", () =>
     expect(await codeOf(() => one.lookup(name, directory))).toBe("NOT_FOUND");
   }));
 
-/** The last request asks for the names 4 to 7 too. */
-async function beginSeries(mount: Mounted, directory: InodeNumber): Promise<void> {
-  for (const name of "0123") await mount.make(name, newFile, directory);
-}
-
-function heldOf({ vfs }: Mounted, directory: InodeNumber, ...names: string[]): string[] {
-  return names.filter((name) => vfs.leases.isHeld(nameKeyOf(directory, name as Name) as InodeNumber));
-}
-
-test("a series gets no name that another mount has, and ends at one that exists", () =>
-  sharing(async (directory, one, other) => {
-    await other.make("7", newFile, directory);
-    await other.vfs.syncAll();
-    other.vfs.leases.giveBack([nameKeyOf(directory, "7" as Name)]);
-    await codeOf(() => other.lookup("5", directory));
-    other.remote.pause();
-    await other.make("5", newFile, directory);
-    await beginSeries(one, directory);
-    expect(heldOf(one, directory, "4", "5", "6", "7")).toEqual(["4", "6"]);
-    other.remote.resume();
-    for (const name of "57") expect(await codeOf(() => one.make(name, newFile, directory))).toBe("EXISTS");
-  }));
-
-test("a series ends at a damaged name, and the sound ones still work", () =>
-  sharing(async (directory, one, other) => {
-    const dirent = Reflect.get(KvState.prototype, "dirent");
-    using _damage = vi.spyOn(KvState.prototype, "dirent").mockImplementation(function (this: KvState, parent, name) {
-      if (name === "6") throw new CfsError("CORRUPT", "a name cannot be decoded");
-      return dirent.call(this, parent, name);
-    });
-    await beginSeries(one, directory);
-    expect(heldOf(one, directory, "4", "5", "6", "7")).toEqual(["4", "5"]);
-    expect(await codeOf(() => other.make("5", newFile, directory))).toBe("done");
-  }));
-
-test("a mount whose guess another one wants gives all guesses back, and stops guessing", () =>
-  sharing(async (directory, one, other) => {
-    await beginSeries(one, directory);
-    expect(one.vfs.lacksName(directory, "4" as Name, { ...root, groups: null })).toBe(true);
-    await other.make("6", newFile, directory);
-    expect(one.vfs.lacksName(directory, "6" as Name, { ...root, groups: null })).toBe(false);
-    expect(await codeOf(() => one.make("6", newFile, directory))).toBe("EXISTS");
-    for (const number of "0123") await one.make(`b${number}`, newFile, directory);
-    expect(heldOf(one, directory, "5", "7", "b4")).toEqual([]);
-  }));
-
 test("an idle mount gives all back, and the last writer stops asking", () =>
   sharing(async (directory, one, other) => {
     for (let at = 0; at < 200; at++) {
@@ -249,7 +203,7 @@ test.each([1, 2, 3, 4])("calls on the same names all end, and the server refuses
           [-1, () => vfs.unlink(...place(), root)],
           [-1, () => vfs.removeDirectory(...place(), root)],
           [0, () => vfs.rename(...place(), ...place(), random.pick([1, 2]), root)],
-          [0, () => vfs.lookup(...place(), root, true)],
+          [0, () => vfs.lookup(...place(), root, "path")],
           [0, () => vfs.getXattr(top, "user.note")],
         ];
         const rare = [() => mount.list(random.pick(directories), true), () => mount.change(random.pick(directories), { mode: 0o777 })];

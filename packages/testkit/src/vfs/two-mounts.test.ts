@@ -38,38 +38,6 @@ test("read a file that both use past the kernel, which may know an old size of i
   await whileTimePasses([one, other], open());
 });
 
-test("know after a few questions which names are free, though they change the directory in turns", async () => {
-  const server = new MemoryServer();
-  const mounts = [new Mounted({ server }), new Mounted({ server })];
-  let questions = 0;
-  for (const { remote } of mounts) {
-    remote.sharesWork = false;
-    const fetchDirent = remote.fetchDirent.bind(remote);
-    remote.fetchDirent = (...what) => {
-      questions++;
-      return fetchDirent(...what);
-    };
-  }
-  const turnsOf = async (rounds: number, perTurn: number): Promise<void> => {
-    for (let round = 0; round < rounds; round++) {
-      for (const [at, mount] of mounts.entries()) {
-        const taken = `${rounds} ${round} ${1 - at} 0`;
-        if (at === 1) await expect(mount.make(taken)).rejects.toMatchObject({ code: "EXISTS" });
-        for (let number = 0; number < perTurn; number++) {
-          const name = `${rounds} ${round} ${at} ${number}`;
-          await expect(mount.lookup(name)).rejects.toMatchObject({ code: "NOT_FOUND" });
-          await mount.make(name);
-        }
-      }
-    }
-  };
-  await whileTimePasses(mounts, turnsOf(4, 10));
-  questions = 0;
-  await whileTimePasses(mounts, turnsOf(10, 20));
-  // One brings the lease, one finds the name that the other mount made. There are 400 new names.
-  expect(questions).toBeLessThanOrEqual(40);
-});
-
 test.each(["recall", "lost session"])("the kernel forgets the root, which it never looks up: %s", (cause) =>
   withTwo(async (one, other) => {
     const forgotten: Invalidation[] = [];

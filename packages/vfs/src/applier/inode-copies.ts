@@ -20,7 +20,7 @@ import {
   setUid,
 } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { AttributeChange } from "../vfs.ts";
+import type { AttributeChange } from "../ports/vfs.ts";
 import type { EntryName } from "./live-tree.ts";
 import type { ApplyOptions, Walk } from "./walk.ts";
 

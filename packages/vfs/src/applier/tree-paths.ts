@@ -3,7 +3,7 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { mayExecute } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Caller } from "../vfs.ts";
+import type { Caller } from "../ports/vfs.ts";
 import type { LiveTree } from "./live-tree.ts";
 import { mayUse, pagesOf } from "./tree-source.ts";
 import type { TreeSource } from "./tree-source.ts";

@@ -3,7 +3,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { accessAclName, mayAccess, mayExecute, mayRead } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Awaitable, Caller } from "../vfs.ts";
+import type { Awaitable, Caller } from "../ports/vfs.ts";
 
 export interface TreeEntry {
   readonly name: Name;

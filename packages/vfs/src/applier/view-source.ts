@@ -5,7 +5,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { seekData } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import type { Remote } from "../ports/remote.ts";
 import type { LiveTree } from "./live-tree.ts";
 import { pageEntries } from "./tree-source.ts";
 import type { TreeSource } from "./tree-source.ts";

@@ -7,7 +7,7 @@
 import { CfsError } from "@cfs/core";
 import type { ErrorCode, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
-import type { Caller } from "../vfs.ts";
+import type { Caller } from "../ports/vfs.ts";
 import type { LiveTree } from "./live-tree.ts";
 import type { TreeSource } from "./tree-source.ts";
 

@@ -3,17 +3,27 @@
  *
  * Invariant: what is here is true of the state after the last command of this client. In a complete directory every name that is not
  * here does not exist, so absent names need no record. `presentCount` counts the present ones; once it equals the entry count of
- * the directory's inode, the directory is complete (PartialState draws that conclusion).
+ * the directory's inode, the directory is complete (PartialState draws that conclusion). Only names without a `proof` count for that.
  * The sorted list serves listings: removed entries stay in it until half of it is gone, added ones are merged when next asked for.
  */
 import { assert, firstNotBefore } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber, LeaseKey, Name } from "@cfs/core";
 import { nameCookie } from "@cfs/namespace";
 import type { Dirent, FileKind } from "@cfs/namespace";
 import { CookieSet } from "./cookie-set.ts";
 
 /** A smaller directory is fetched again faster than its cookies are kept. */
 const keptCookiesMin = 2000;
+
+/**
+ * What proves a name in place of the lease on its directory. `name`: the lease on that name, while
+ * the directory is shared. `inode`: the lease on the inode that it leads to, because unlink, rename
+ * and link change that inode. `id` is that of its record, which goes with the lease.
+ */
+export type Proof = { readonly by: "name"; readonly key: LeaseKey } | { readonly by: "inode"; readonly id: number };
+
+/** The `id` of the cached record. Undefined without one. */
+export type IdOf = (ino: InodeNumber) => number | undefined;
 
 export interface CachedName {
   readonly name: Name;
@@ -24,6 +34,8 @@ export interface CachedName {
   seq: number;
   /** 0 until a listing needs it. */
   cookie: number;
+  /** Null: the lease on the directory proves it. */
+  proof: Proof | null;
 }
 
 export class DirectoryNames {
@@ -51,24 +63,44 @@ export class DirectoryNames {
     return this.#names.size;
   }
 
+  /** What the lease on the directory proves. */
   get(name: Name): CachedName | undefined {
+    const known = this.#names.get(name);
+    return known?.proof === null ? known : undefined;
+  }
+
+  /** With any proof. The caller checks that it still holds. */
+  find(name: Name): CachedName | undefined {
     return this.#names.get(name);
+  }
+
+  /** Under the lease on the name. */
+  setLeased(name: Name, dirent: Dirent | null, key: LeaseKey, seq: number): void {
+    assert(this.presentCount === 0 && !this.isComplete, "a shared lease proves no name");
+    this.#names.set(name, { name, ino: dirent?.ino ?? 0, kind: dirent?.kind ?? "file", seq, cookie: 0, proof: { by: "name", key } });
+  }
+
+  /** The lease that has proven the name ends. It stays if the lease on its inode proves it too. */
+  weaken(entry: CachedName, idOf: IdOf): void {
+    const id = entry.ino === 0 ? undefined : idOf(entry.ino);
+    if (id === undefined) this.#names.delete(entry.name);
+    else entry.proof = { by: "inode", id };
+  }
+
+  /** The lease on the directory ends, also a shared one. */
+  weakenAll(idOf: IdOf): void {
+    for (const entry of this.#names.values()) if (entry.proof?.by !== "inode") this.weaken(entry, idOf);
+    [this.isComplete, this.presentCount, this.changedSeq, this.#goneCount] = [false, 0, 0, 0];
+    [this.#cookies, this.#sorted, this.#added] = [null, null, []];
+  }
+
+  dropProven(): void {
+    for (const { name, proof } of this.#names.values()) if (proof !== null) this.#names.delete(name);
   }
 
   /** Is it certain that a name of which there is no record does not exist? */
   excludes(name: Name): boolean {
     return this.isComplete || (this.#cookies !== null && !this.#cookies.has(nameCookie(name)));
-  }
-
-  /** Every name that is not here and whose cookie is not in the set does not exist. */
-  narrow(cookies: CookieSet): void {
-    if (this.isComplete) return;
-    this.#cookies = cookies;
-    for (const entry of this.#names.values()) if (entry.ino !== 0) this.#rememberCookie(entry);
-  }
-
-  get isNarrowed(): boolean {
-    return this.#cookies !== null;
   }
 
   names(): IterableIterator<CachedName> {
@@ -78,9 +110,9 @@ export class DirectoryNames {
   /** A change by a command. */
   set(name: Name, dirent: Dirent | null, seq: number): void {
     this.changedSeq = seq;
-    const known = this.#names.get(name);
+    const known = this.get(name);
     if (dirent !== null) {
-      if (known === undefined || known.ino === 0) this.#add({ name, ino: dirent.ino, kind: dirent.kind, seq, cookie: 0 });
+      if (known === undefined || known.ino === 0) this.#add({ name, ino: dirent.ino, kind: dirent.kind, seq, cookie: 0, proof: null });
       else {
         known.ino = dirent.ino;
         known.kind = dirent.kind;
@@ -89,21 +121,21 @@ export class DirectoryNames {
       return;
     }
     if (known !== undefined && known.ino !== 0) this.#drop(known);
-    if (!this.isComplete) this.#names.set(name, { name, ino: 0, kind: "file", seq, cookie: 0 });
+    if (!this.isComplete) this.#names.set(name, { name, ino: 0, kind: "file", seq, cookie: 0, proof: null });
   }
 
   /** What the server said; only where nothing is known. */
   learn(name: Name, dirent: Dirent | null, cookie: number): void {
-    if (this.isComplete || this.#names.has(name)) return;
-    if (dirent === null) this.#names.set(name, { name, ino: 0, kind: "file", seq: 0, cookie: 0 });
-    else this.#add({ name, ino: dirent.ino, kind: dirent.kind, seq: 0, cookie });
+    if (this.isComplete || this.get(name) !== undefined) return;
+    if (dirent === null) this.#names.set(name, { name, ino: 0, kind: "file", seq: 0, cookie: 0, proof: null });
+    else this.#add({ name, ino: dirent.ino, kind: dirent.kind, seq: 0, cookie, proof: null });
   }
 
   /** Every name is here from now on; what was known absent needs no record any more. */
   markComplete(): void {
     this.isComplete = true;
     this.#cookies = null;
-    for (const entry of this.#names.values()) if (entry.ino === 0) this.#names.delete(entry.name);
+    for (const entry of this.#names.values()) if (entry.ino === 0 || entry.proof !== null) this.#names.delete(entry.name);
     assert(this.#names.size === this.presentCount, "a complete directory holds present names only");
   }
 
@@ -117,7 +149,7 @@ export class DirectoryNames {
       if (entry.seq > durableSeq) continue;
       evicted++;
       newestSeq = Math.max(newestSeq, entry.seq);
-      if (entry.ino === 0) this.#names.delete(entry.name);
+      if (entry.ino === 0 || entry.proof !== null) this.#names.delete(entry.name);
       else this.#drop(entry);
     }
     if (evicted > 0 && this.isComplete) {

@@ -1,10 +1,10 @@
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, rootInode, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { describe, expect, test } from "vitest";
-import { Durability } from "../commands/durability.ts";
-import type { Remote } from "../remote.ts";
+import { Durability } from "../backlog/durability.ts";
+import { Miss } from "../ports/miss.ts";
+import type { Remote } from "../ports/remote.ts";
 import { allLeased } from "../testing/all-leased.ts";
 import { inode } from "../testing/inode.ts";
 import { Fetcher } from "./fetcher.ts";
@@ -35,7 +35,12 @@ function world(): { state: PartialState; durability: Durability; fetcher: Fetche
   const leases = allLeased();
   const durability = new Durability({ memoryBytesMax: 1 << 20 });
   const state = new PartialState(cacheBudgetDefaults, leases, () => durability.durableSeq);
-  return { server, durability, state, fetcher: new Fetcher({ remote: server.remote, state, durability, leases }) };
+  return {
+    server,
+    durability,
+    state,
+    fetcher: new Fetcher({ clock: systemClock(), remote: server.remote, state, durability, leases }, cacheBudgetDefaults),
+  };
 }
 
 describe("Fetcher", () => {
@@ -106,7 +111,7 @@ describe("Fetcher", () => {
     state.voidAll(0);
     server.answer();
     await fetching;
-    expect(() => state.inode(rootInode)).toThrow(NotCached);
+    expect(() => state.inode(rootInode)).toThrow(Miss);
   });
 
   test("an answer that a forgotten change has overtaken is not taken in", async () => {
@@ -116,6 +121,6 @@ describe("Fetcher", () => {
     state.voidInode(7 as InodeNumber, durability.lastSeq);
     server.answer();
     await fetching;
-    expect(() => state.inode(rootInode)).toThrow(NotCached);
+    expect(() => state.inode(rootInode)).toThrow(Miss);
   });
 });

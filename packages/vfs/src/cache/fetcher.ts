@@ -5,16 +5,17 @@
  * a refused answer is no error, the step asks again.
  */
 import { assert, slotOfKey } from "@cfs/core";
-import type { InodeNumber, Name, RecordLease } from "@cfs/core";
-import { nameKeyOf } from "@cfs/namespace";
+import type { Clock, InodeNumber, RecordLease } from "@cfs/core";
+import { DirectoryPrefetch, WalkAhead } from "@cfs/guesses";
+import type { PrefetchParts } from "@cfs/guesses";
+import { inlineBytesMax } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
-import type { Durability } from "../commands/durability.ts";
-import { inodeOfRecord } from "../leases/leases.ts";
-import type { Leases, Needed } from "../leases/leases.ts";
-import type { FetchedName, ListedEntry, Remote } from "../remote.ts";
-import { KeptNames } from "./kept-names.ts";
-import type { PartialState } from "./partial-state.ts";
-import type { DirectoryPrefetch } from "./prefetch.ts";
+import type { Durability } from "../backlog/durability.ts";
+import type { Leases } from "../leases/leases.ts";
+import { inodeOfRecord } from "../ports/miss.ts";
+import type { Needed } from "../ports/miss.ts";
+import type { ListedEntry, Remote } from "../ports/remote.ts";
+import type { CacheBudgets, PartialState } from "./partial-state.ts";
 
 /** When something was asked: after which command of which session. */
 export interface Question {
@@ -31,21 +32,13 @@ export interface FetchedPage {
 }
 
 export interface FetcherParts {
+  readonly clock: Clock;
   readonly remote: Remote;
   readonly state: PartialState;
   readonly durability: Durability;
   readonly leases: Pick<
     Leases,
-    | "releaseCount"
-    | "isTrueSince"
-    | "isHeld"
-    | "isContested"
-    | "isPinned"
-    | "isWriter"
-    | "fetches"
-    | "isSharedSince"
-    | "numberOf"
-    | "endTurn"
+    "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "fetches" | "isSharedSince" | "numberOf" | "endTurn"
   >;
 }
 
@@ -55,22 +48,39 @@ export class Fetcher {
   readonly #durability: Durability;
   readonly #leases: FetcherParts["leases"];
   readonly #inFlight: Map<string, Promise<void>> = new Map();
-  readonly #keptNames: KeptNames;
-  /** Set after construction, because prefetching fetches pages through here. */
-  namePrefetch: DirectoryPrefetch | null = null;
-  leasePrefetch: DirectoryPrefetch | null = null;
-  inlinePrefetch: DirectoryPrefetch | null = null;
+  readonly prefetch: DirectoryPrefetch;
+  readonly walk: WalkAhead;
 
-  constructor(parts: FetcherParts) {
-    this.#remote = parts.remote;
-    this.#state = parts.state;
-    this.#durability = parts.durability;
-    this.#leases = parts.leases;
-    this.#keptNames = new KeptNames({
-      ...parts,
-      ask: () => (this.#state.accepts(this.#durability.durableSeq) ? this.#askSettled() : null),
-      mayTake: (question, parent) => this.mayTake(question, parent),
+  constructor({ clock, remote, state, durability, leases }: FetcherParts, budgets: CacheBudgets) {
+    this.#remote = remote;
+    this.#state = state;
+    this.#durability = durability;
+    this.#leases = leases;
+    const entryCountOf = (directory: InodeNumber): number | undefined => state.peekInode(directory)?.inode?.entryCount;
+    this.prefetch = new DirectoryPrefetch({
+      clock,
+      entryCountOf,
+      roomFor: (entryCount, withInline) => roomFor(budgets, state.held, entryCount, withInline),
+      takeIn: async (directory, cookie, entryCount, withInline) => {
+        // A guess recalls nothing.
+        const page = leases.isHeld(directory) ? await this.page(directory, cookie, entryCount, withInline) : null;
+        if (page === null || !this.learnPage(directory, page)) return cookie;
+        return page.isEnd ? null : (page.entries.at(-1)?.cookie ?? null);
+      },
     });
+    this.walk = new WalkAhead(
+      {
+        clock,
+        entryCountOf,
+        lacksNames: (ino) => leases.isHeld(ino) && !leases.isContested(ino) && state.directory(ino)?.isComplete !== true,
+        takeInode: (ino) => this.#inodeAhead(ino),
+        takeEntries: async (ino, entryCount) => {
+          const page = await this.#pageAhead(ino, entryCount);
+          return page !== null && this.learnPage(ino, page) ? page.entries : null;
+        },
+      },
+      Math.min(budgets.inodes, budgets.names) / 8,
+    );
   }
 
   /** For an answer that knows the durable commands only. */
@@ -103,7 +113,7 @@ export class Fetcher {
   /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the lease. */
   fetch(missing: Needed, forChange = false): Promise<void> {
     const key = `${forChange ? "change" : "read"} ${missing.mayShare === true ? "shared" : "exact"} ${keyOf(missing)}`;
-    const fetched = this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
+    const fetched = this.#inFlight.get(key) ?? this.#start(key, missing, forChange);
     if (!forChange && this.#leases.isHeld(inodeOfRecord(missing))) this.#leases.fetches(fetched);
     // Readers that all want to change a directory would wait for the ends of each other's turns.
     if (forChange && missing.kind === "inode" && missing.mayShare === true) this.#leases.endTurn(missing.ino);
@@ -123,7 +133,7 @@ export class Fetcher {
   }
 
   /** A small directory that nobody waits for yet. Null when it cannot be had at once. */
-  async pageAhead(parent: InodeNumber, entryCount: number): Promise<FetchedPage | null> {
+  async #pageAhead(parent: InodeNumber, entryCount: number): Promise<FetchedPage | null> {
     if (!this.#isUnchanged(parent, "changeSeq")) return this.page(parent, 0, entryCount + 1, false);
     const question = this.#askSettled();
     const page = await this.#remote.fetchFirstPage(parent, entryCount);
@@ -131,7 +141,8 @@ export class Fetcher {
   }
 
   /** A directory that nobody waits for yet, without a recall. Fails if another mount writes it. */
-  async inodeAhead(ino: InodeNumber): Promise<void> {
+  async #inodeAhead(ino: InodeNumber): Promise<void> {
+    if (this.#state.peekInode(ino) !== undefined) return;
     if (this.#remote.sharesWork !== true || this.#remote.dark?.has(ino) === true || this.#state.inUse(ino)?.length !== 0) return;
     const question = this.#askSettled();
     const inode = await this.#remote.fetchInode(ino, false, "ifFree");
@@ -160,27 +171,21 @@ export class Fetcher {
     return entry.inode === null || this.#leases.isTrueSince(entry.ino, releases) ? entry : { ...entry, inode: null };
   }
 
-  #prefetched(missing: Needed): Promise<void> | null {
-    if (missing.mayShare === true) return null;
-    if (missing.kind === "dirent") {
-      const { parent, name } = missing;
-      const isContested = this.#leases.isContested(parent);
-      if (isContested && !this.#leases.isHeld(parent)) return null;
-      // A writer mostly asks for names that are not there. What a reader learns outlasts the turn.
-      if (isContested && this.#leases.isWriter(parent)) return this.#keptNames.noteMiss(parent);
-      return this.namePrefetch?.noteMiss(parent, () => name) ?? null;
-    }
-    const { via } = missing;
-    // A listing brings no lease on a file that is contested, or that another node may serve.
-    if (via !== undefined && slotOfKey(via.parent) === slotOfKey(missing.ino) && !this.#leases.isContested(missing.ino))
-      return this.#leases.isHeld(via.parent) ? (this.leasePrefetch?.noteMiss(via.parent, () => via.name) ?? null) : null;
-    if (missing.kind !== "inode" || !missing.withInline) return null;
-    const known = this.#state.peekInode(missing.ino);
-    if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;
-    this.#state.shares?.missedInline(known.parent);
-    // An operation with a pin must not wait for the lease on the directory.
-    if (this.#leases.isPinned(missing.ino) || !this.#leases.isHeld(known.parent)) return null;
-    return this.inlinePrefetch.noteMiss(known.parent, () => known.cookie);
+  /** Tells the prefetch of a miss that a page of a directory would have answered. */
+  #noteMiss(missing: Needed): void {
+    if (missing.mayShare === true || missing.kind === "xattr") return;
+    if (missing.kind === "dirent") return this.#missedIn(missing.parent, false);
+    // A listing brings no lease on a file that another node may serve.
+    if (missing.via !== undefined)
+      return slotOfKey(missing.via) === slotOfKey(missing.ino) ? this.#missedIn(missing.via, false) : undefined;
+    const parent = missing.withInline ? (this.#state.peekInode(missing.ino)?.parent ?? 0) : 0;
+    if (parent === 0) return;
+    this.#state.shares?.missedInline(parent);
+    this.#missedIn(parent, true);
+  }
+
+  #missedIn(directory: InodeNumber, withInline: boolean): void {
+    if (this.#leases.isHeld(directory)) this.prefetch.missed(directory, withInline);
   }
 
   #start(key: string, missing: Needed, forChange: boolean): Promise<void> {
@@ -189,6 +194,7 @@ export class Fetcher {
       this.#inFlight.delete(key),
     );
     this.#inFlight.set(key, fetching);
+    if (!forChange) this.#noteMiss(missing);
     return fetching;
   }
 
@@ -228,7 +234,7 @@ export class Fetcher {
         break;
       }
       case "dirent": {
-        const found = await this.#fetchDirent(missing.parent, missing.name, lease);
+        const found = await this.#remote.fetchDirent(missing.parent, missing.name, this.prefetch.wantsContent(missing.parent), lease);
         if (!this.mayTake(question, missing.parent)) break;
         const isTrue = found !== null && this.#leases.isTrueSince(found.dirent.ino, question.releases);
         const learnt = found === null ? null : { dirent: found.dirent, inode: isTrue ? found.inode : null };
@@ -253,25 +259,27 @@ export class Fetcher {
     const isAhead = !state.isInUse(key) && !this.#leases.isContested(key);
     const question = isAhead ? this.#askSettled() : this.ask();
     const mode = forChange ? "write" : "read";
-    const wish = { ...state.shares.nextWish(parent, name), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
-    const answers = await this.#remote.fetchName(parent, name, wish);
-    if (!this.#isSharedSince(question, parent)) return;
-    for (const answer of answers) this.#learnName(parent, answer, question, answer.name !== name);
-    state.settle();
-  }
-
-  #learnName(parent: InodeNumber, { name, leaseNumber, found }: FetchedName, question: Question, isGuess: boolean): void {
-    const [key, state] = [nameKeyOf(parent, name), this.#state];
-    if (this.#leases.numberOf(key) !== leaseNumber) return;
-    if (isGuess) state.shares?.guessed(parent, key);
-    state.sharedNames.learn(key, { parent, name, dirent: found?.dirent ?? null }, question.seq);
+    const wish = { ...state.shares.nextWish(parent), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
+    const { leaseNumber, found } = await this.#remote.fetchName(parent, name, wish);
+    if (!this.#isSharedSince(question, parent) || this.#leases.numberOf(key) !== leaseNumber) return;
+    state.learnLeasedName(key, parent, name, found?.dirent ?? null, question.seq);
     if (found !== null && this.mayTake(question, found.dirent.ino))
       state.learnChild(parent, { ...found.dirent, inode: found.inode }, question.seq);
+    state.settle();
   }
+}
 
-  #fetchDirent(parent: InodeNumber, name: Name, lease: RecordLease): ReturnType<Remote["fetchDirent"]> {
-    return this.#remote.fetchDirent(parent, name, this.inlinePrefetch?.isWarm(parent) === true, lease);
-  }
+function roomFor(
+  budgets: CacheBudgets,
+  held: PartialState["held"],
+  count: number,
+  withInline: boolean,
+): ReturnType<PrefetchParts["roomFor"]> {
+  if (count > budgets.namesPerDirectory) return "none";
+  if (withInline) return count * inlineBytesMax <= budgets.inlineBytes ? "evicts" : "none";
+  // A full cache stays a little below its budgets.
+  if (held.inodes + count < 0.9 * budgets.inodes && held.names + count < 0.9 * budgets.names) return "free";
+  return 2 * count <= Math.min(budgets.inodes, budgets.names) ? "evicts" : "none";
 }
 
 function keyOf(missing: Missing): string {

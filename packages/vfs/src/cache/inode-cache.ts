@@ -5,11 +5,11 @@
  * recounts the inline bytes of what changed, and evicts what is over the budget and durable.
  */
 import type { InodeNumber } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import { ownedBytes } from "../commands/owned-bytes.ts";
 import { SlotIndex } from "../leases/slot-index.ts";
+import { missRecord } from "../ports/miss.ts";
 import { ClockHand, overflowShare } from "./clock-hand.ts";
+import { ownedBytes } from "./owned-bytes.ts";
 
 export interface CachedInode {
   readonly ino: InodeNumber;
@@ -80,10 +80,10 @@ export class InodeCache {
     return this.#inlineBytes;
   }
 
-  /** The record, null when known not to exist; throws NotCached. `seq`: the command that reads it, or 0. */
+  /** The record, null when known not to exist; throws a miss. `seq`: the command that reads it, or 0. */
   get(ino: InodeNumber, seq: number): Inode | null {
     const entry = this.#entries.get(ino);
-    if (entry === undefined) throw new NotCached({ kind: "inode", ino, withInline: false });
+    if (entry === undefined) missRecord({ kind: "inode", ino, withInline: false });
     entry.isUsed = true;
     if (seq > 0) entry.usedSeq = seq;
     return entry.inode;
@@ -95,7 +95,7 @@ export class InodeCache {
 
   inline(inode: Inode): Uint8Array | null {
     if (inode.inlineBytes === 0) return null;
-    if (inode.inline === null) throw new NotCached({ kind: "inode", ino: inode.ino, withInline: true });
+    if (inode.inline === null) missRecord({ kind: "inode", ino: inode.ino, withInline: true });
     const entry = this.#entries.get(inode.ino);
     if (entry !== undefined) entry.isInlineUsed = true;
     return inode.inline;
@@ -182,10 +182,6 @@ export class InodeCache {
     if (entry === undefined) return;
     if (entry.seq > this.#prunedSeq) this.#dropped.set(ino, entry.seq);
     this.#evict(entry);
-  }
-
-  countIn(slot: number): number {
-    return this.#slots.countIn(slot);
   }
 
   inSlot(slot: number): InodeNumber[] {

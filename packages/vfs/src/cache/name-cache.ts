@@ -1,18 +1,31 @@
 /**
- * The names of all directories that a client knows, bounded by their number.
+ * The names of all directories that a client knows, bounded by their number. Each says which lease proves it (directory-names.ts).
  *
  * Eviction goes by directory: a small one that was not used goes whole, of a large one the oldest quarter.
  */
-import type { InodeNumber, Name } from "@cfs/core";
+import type { InodeNumber, LeaseKey, Name } from "@cfs/core";
 import type { Dirent } from "@cfs/namespace";
 import { SlotIndex } from "../leases/slot-index.ts";
 import { ClockHand, overflowShare } from "./clock-hand.ts";
 import { DirectoryNames } from "./directory-names.ts";
+import type { CachedName, IdOf } from "./directory-names.ts";
 
 /** Directories up to this many names are evicted whole. */
 const wholeEvictionMax = 1024;
 
+/** What the lease on a name covers. */
+interface LeasedNames {
+  /** More than one only if their hashes are equal. */
+  readonly places: { readonly parent: InodeNumber; readonly name: Name }[];
+  /** The last command that has changed one. It outlives the records: the release waits for it. */
+  seq: number;
+}
+
 export class NameCache {
+  readonly #idOf: IdOf;
+  readonly #leased: Map<LeaseKey, LeasedNames> = new Map();
+  /** The directories that may have names with a `proof`. */
+  readonly #withProofs: Set<DirectoryNames> = new Set();
   readonly #namesMax: number;
   readonly #directories: Map<InodeNumber, DirectoryNames> = new Map();
   readonly #slots: SlotIndex = new SlotIndex();
@@ -20,7 +33,8 @@ export class NameCache {
   #count = 0;
   #sweepAt = 0;
 
-  constructor(namesMax: number) {
+  constructor(namesMax: number, idOf: IdOf) {
+    this.#idOf = idOf;
     this.#namesMax = namesMax;
     this.#hand = new ClockHand(this.#directories);
   }
@@ -63,6 +77,71 @@ export class NameCache {
     this.#count += directory.size - before;
   }
 
+  /** What the lease on the name proves. Undefined if nothing is known. */
+  leased(key: LeaseKey, parent: InodeNumber, name: Name): CachedName | undefined {
+    const known = this.get(parent)?.find(name);
+    return known?.proof?.by === "name" && known.proof.key === key ? known : undefined;
+  }
+
+  /** What the lease on its inode proves. */
+  provenByInode(parent: InodeNumber, name: Name): Dirent | null {
+    const known = this.get(parent)?.find(name);
+    if (known?.proof?.by !== "inode" || known.ino === 0) return null;
+    return this.#idOf(known.ino) === known.proof.id ? (known as Dirent) : null;
+  }
+
+  /** `seq`: the command that changes the name, or 0 for what the server has said. */
+  setLeased(key: LeaseKey, parent: InodeNumber, name: Name, dirent: Dirent | null, seq: number): void {
+    const [directory, leased] = [this.getOrAdd(parent), this.#leased.get(key) ?? { places: [], seq: 0 }];
+    if (!leased.places.some((place) => place.parent === parent && place.name === name)) leased.places.push({ parent, name });
+    leased.seq = Math.max(leased.seq, seq);
+    this.#leased.set(key, leased);
+    this.#withProofs.add(directory);
+    this.#count -= directory.size;
+    directory.setLeased(name, dirent, key, seq);
+    this.#count += directory.size;
+  }
+
+  /** The last command that has changed a name under its lease. */
+  seqOfLeased(key: LeaseKey): number {
+    return this.#leased.size === 0 ? 0 : (this.#leased.get(key)?.seq ?? 0);
+  }
+
+  /** The files behind the names of one lease. */
+  filesOf(key: LeaseKey): InodeNumber[] {
+    return (this.#leased.get(key)?.places ?? []).flatMap(({ parent, name }) => {
+      const known = this.leased(key, parent, name);
+      return known?.kind === "file" && known.ino !== 0 ? known.ino : [];
+    });
+  }
+
+  /** The lease on a name or on a directory has ended. */
+  unleased(key: LeaseKey): void {
+    for (const { parent, name } of this.#leased.get(key)?.places ?? []) {
+      const known = this.leased(key, parent, name);
+      if (known !== undefined) this.#shrink(this.getOrAdd(parent), (directory) => directory.weaken(known, this.#idOf));
+    }
+    this.#leased.delete(key);
+    const directory = this.#directories.get(key as InodeNumber);
+    if (directory === undefined) return;
+    this.#withProofs.add(directory);
+    this.#shrink(directory, () => directory.weakenAll(this.#idOf));
+  }
+
+  /** The names with a `proof` may be wrong. Nothing stays of the keys whose leases have ended. */
+  voidProofs(isHeld: (key: LeaseKey) => boolean): void {
+    for (const directory of this.#withProofs) this.#shrink(directory, () => directory.dropProven());
+    this.#withProofs.clear();
+    for (const key of this.#leased.keys()) if (!isHeld(key)) this.#leased.delete(key);
+  }
+
+  #shrink(directory: DirectoryNames, change: (directory: DirectoryNames) => void): void {
+    this.#count -= directory.size;
+    change(directory);
+    this.#count += directory.size;
+    if (directory.size === 0 && directory.changedSeq === 0 && !directory.isComplete) this.#remove(directory.ino);
+  }
+
   markComplete(directory: DirectoryNames): void {
     const before = directory.size;
     directory.markComplete();
@@ -81,12 +160,14 @@ export class NameCache {
   }
 
   #remove(ino: InodeNumber): void {
+    this.#withProofs.delete(this.#directories.get(ino) as DirectoryNames);
     this.#directories.delete(ino);
     this.#slots.delete(ino);
   }
 
   clear(): void {
     this.#directories.clear();
+    this.#withProofs.clear();
     this.#slots.clear();
     this.#count = 0;
     this.#sweepAt = 0;

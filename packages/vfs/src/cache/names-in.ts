@@ -1,7 +1,7 @@
 /** Lists a directory for code that uses a `Vfs` as its own storage. */
 import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Caller, DirectoryEntry, Vfs } from "../vfs.ts";
+import type { Caller, DirectoryEntry, Vfs } from "../ports/vfs.ts";
 
 /** All names, with "." and "..". The access time stays as it is. */
 export async function namesIn(vfs: Vfs, directory: InodeNumber, caller: Caller): Promise<Name[]> {

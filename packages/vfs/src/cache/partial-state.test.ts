@@ -1,8 +1,9 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { nameCookie, NotCached } from "@cfs/namespace";
+import { nameCookie } from "@cfs/namespace";
 import type { FileKind, Inode } from "@cfs/namespace";
 import { describe, expect, test } from "vitest";
+import { Miss } from "../ports/miss.ts";
 import { allLeased } from "../testing/all-leased.ts";
 import { inode } from "../testing/inode.ts";
 import { cacheBudgetDefaults, PartialState } from "./partial-state.ts";
@@ -30,18 +31,18 @@ const n = (text: string): Name => text as Name;
 describe("PartialState", () => {
   test("throws for what it does not know, and says what", () => {
     const { state } = new World();
-    expect(() => state.inode(rootInode)).toThrow(NotCached);
-    expect(() => state.dirent(rootInode, n("a"))).toThrow(NotCached);
+    expect(() => state.inode(rootInode)).toThrow(Miss);
+    expect(() => state.dirent(rootInode, n("a"))).toThrow(Miss);
     state.learnInode(5 as InodeNumber, inode(5, "file", { inlineBytes: 3, xattrNames: ["user.a"] }), 0);
-    expect(() => state.inline(state.inode(5 as InodeNumber) as Inode)).toThrow(NotCached);
-    expect(() => state.xattr(5 as InodeNumber, "user.a")).toThrow(NotCached);
+    expect(() => state.inline(state.inode(5 as InodeNumber) as Inode)).toThrow(Miss);
+    expect(() => state.xattr(5 as InodeNumber, "user.a")).toThrow(Miss);
     expect(state.xattr(5 as InodeNumber, "user.b"), "the inode has no such name").toBeNull();
   });
 
   test("a directory is complete when it was made here, or when as many names are known as it has", () => {
     const { state } = new World();
     state.learnInode(rootInode, inode(rootInode, "directory", { entryCount: 1 }), 0);
-    expect(() => state.dirent(rootInode, n("a"))).toThrow(NotCached);
+    expect(() => state.dirent(rootInode, n("a"))).toThrow(Miss);
     state.learnDirent(rootInode, n("b"), { dirent: { ...file(9), name: n("b"), cookie: nameCookie(n("b")) }, inode: inode(9) }, 0);
     expect(state.dirent(rootInode, n("a"))).toBeNull();
     state.addInode(inode(7, "directory"));
@@ -84,7 +85,7 @@ describe("PartialState", () => {
       world.state.learnInode(at as InodeNumber, inode(at), 1);
       world.state.settle();
     }
-    expect(() => world.state.inode(1 as InodeNumber), "it was evicted").toThrow(NotCached);
+    expect(() => world.state.inode(1 as InodeNumber), "it was evicted").toThrow(Miss);
     expect(world.state.accepts(0)).toBe(false);
     expect(world.state.accepts(1)).toBe(true);
   });
@@ -125,7 +126,7 @@ describe("PartialState", () => {
       world.durableSeq = at;
     }
     expect(world.state.held.names).toBeLessThanOrEqual(160);
-    expect(() => world.state.dirent(1 as InodeNumber, n("z"))).toThrow(NotCached);
+    expect(() => world.state.dirent(1 as InodeNumber, n("z"))).toThrow(Miss);
     expect(world.state.dirent(60 as InodeNumber, n("z"))).toBeNull();
   });
 

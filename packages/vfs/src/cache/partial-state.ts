@@ -1,7 +1,7 @@
 /**
  * The client's copy of a part of the namespace state: what it fetched and what it made, bounded, with eviction.
  *
- * Commands run on it exactly as on the server; what it does not know it throws as NotCached, and the caller fetches.
+ * Commands run on it exactly as on the server; what it does not know it throws as a miss, and the caller fetches.
  * Invariants:
  *  1. Everything here is true of the state after the last command of this client. Fetched records go only where nothing is known.
  *  2. A record whose last command is not durable is not evicted: fetching it again would have to wait for that command.
@@ -13,20 +13,18 @@
  */
 import { isSlotKey, rootInode, slotOfKey } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
-import { nameKeyOf, NotCached } from "@cfs/namespace";
+import type { DirectoryShares } from "@cfs/guesses";
+import { nameKeyOf } from "@cfs/namespace";
 import type { Dirent, Inode, NamedDirent, State } from "@cfs/namespace";
 import { KeptOrphans } from "../hand-over/kept-handles.ts";
-import { NotLeased } from "../leases/leases.ts";
-import type { DirectoryShares } from "../leases/directory-shares.ts";
-import type { Leases, Needed } from "../leases/leases.ts";
-import type { ListedEntry } from "../remote.ts";
-import type { CookieSet } from "./cookie-set.ts";
+import type { Leases } from "../leases/leases.ts";
+import { missRecord } from "../ports/miss.ts";
+import type { Needed } from "../ports/miss.ts";
+import type { ListedEntry } from "../ports/remote.ts";
 import type { DirectoryNames } from "./directory-names.ts";
 import { InodeCache } from "./inode-cache.ts";
 import type { CachedInode } from "./inode-cache.ts";
 import { NameCache } from "./name-cache.ts";
-import { ProvenNames } from "./proven-names.ts";
-import { SharedNames } from "./shared-names.ts";
 import { XattrCache } from "./xattr-cache.ts";
 
 export interface CacheBudgets {
@@ -71,13 +69,13 @@ export class PartialState implements State {
   isParent: (ino: InodeNumber) => boolean = () => false;
   /** Null: this mount shares no directories. */
   shares: DirectoryShares | null = null;
-  readonly sharedNames: SharedNames;
+  /** All servers know shared leases. */
+  canShare: () => boolean = () => false;
   readonly #leases: StateLeases;
   readonly #durableSeq: () => number;
   readonly #inodes: InodeCache;
   readonly #names: NameCache;
   readonly #xattrs: XattrCache;
-  readonly #proven: ProvenNames;
   /** Inodes that lost their last name in commands since `takeNewOrphans`. */
   #newOrphans: InodeNumber[] = [];
   #staleBefore = 0;
@@ -87,9 +85,10 @@ export class PartialState implements State {
     this.#leases = leases;
     this.#durableSeq = durableSeq;
     this.#inodes = new InodeCache(budgets);
-    this.#proven = new ProvenNames(this.#inodes);
-    this.sharedNames = new SharedNames(this.#proven);
-    this.#names = new NameCache(budgets.names);
+    this.#names = new NameCache(budgets.names, (ino) => {
+      const cached = this.#inodes.peek(ino);
+      return cached?.inode ? cached.id : undefined;
+    });
     this.#xattrs = new XattrCache(budgets.xattrBytes);
   }
 
@@ -111,17 +110,17 @@ export class PartialState implements State {
   }
 
   /** As `inode`, for what a name leads to. */
-  child(parent: InodeNumber, name: Name, { ino, kind }: Dirent): Inode | null {
+  child(parent: InodeNumber, { ino, kind }: Dirent): Inode | null {
     if (kind === "directory") return this.inode(ino);
     if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
-    return this.#refuse({ kind: "inode", ino, withInline: false, via: { parent, name } });
+    return this.#refuse({ kind: "inode", ino, withInline: false, via: parent });
   }
 
   /** As `inode`, for a caller that uses neither the times nor the counts of a directory. */
   rights(ino: InodeNumber): Inode | null {
     if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
     if (!this.#leases.allowsShared(ino))
-      this.#refuse({ kind: "inode", ino, withInline: false, mayShare: this.shares?.mayShare(ino) === true });
+      this.#refuse({ kind: "inode", ino, withInline: false, mayShare: this.canShare() && this.shares?.mayShare(ino) === true });
     const directory = this.#read(ino);
     // The count lacks the subdirectories of others. If it fell to 0, the directory would be gone.
     if (this.isChanging && directory?.nlink === 2) directory.nlink++;
@@ -142,7 +141,7 @@ export class PartialState implements State {
   /** Inside a step: it needs the lease to write the whole slot of the inode. */
   mustHoldSlotOf(ino: InodeNumber): void {
     const slot = slotOfKey(ino) as InodeNumber;
-    if (!this.#leases.allows(slot, true)) throw new NotLeased("write", { kind: "inode", ino: slot, withInline: false });
+    if (!this.#leases.allows(slot, true)) missRecord({ kind: "inode", ino: slot, withInline: false }, "write");
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {
@@ -185,8 +184,8 @@ export class PartialState implements State {
     const known = directory?.get(name);
     if (known !== undefined) return known.ino === 0 ? null : (known as Dirent);
     if (directory?.excludes(name) === true) return null;
-    const proven = this.#proven.get(parent, name);
-    if (proven === null) throw new NotCached({ kind: "dirent", parent, name });
+    const proven = this.#names.provenByInode(parent, name);
+    if (proven === null) missRecord({ kind: "dirent", parent, name });
     this.#names.learn(parent, name, proven, 0);
     return proven;
   }
@@ -196,17 +195,17 @@ export class PartialState implements State {
     const key = nameKeyOf(parent, name);
     const missing = { kind: "dirent", parent, name, mayShare: true } as const;
     if (!this.#leases.allows(key, this.isChanging))
-      return (this.isChanging ? null : this.#proven.get(parent, name)) ?? this.#refuse(missing);
+      return (this.isChanging ? null : this.#names.provenByInode(parent, name)) ?? this.#refuse(missing);
     this.shares?.used(key);
-    const known = this.sharedNames.get(key, parent, name);
-    if (known === undefined) throw new NotCached(missing);
-    return known;
+    const known = this.#names.leased(key, parent, name);
+    if (known === undefined) missRecord(missing);
+    return known.ino === 0 ? null : (known as Dirent);
   }
 
   #setShared(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     const key = nameKeyOf(parent, name);
-    this.sharedNames.set(key, { parent, name, dirent }, this.stampSeq);
-    this.shares?.changed(parent, key, this.stampSeq);
+    this.#names.setLeased(key, parent, name, dirent, this.stampSeq);
+    this.shares?.changed(parent, key);
   }
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
@@ -275,7 +274,7 @@ export class PartialState implements State {
     if (this.isShared(parent)) {
       const key = nameKeyOf(parent, name);
       this.shares?.used(key);
-      return this.#leases.allows(key, false) && this.sharedNames.get(key, parent, name) === null;
+      return this.#leases.allows(key, false) && this.#names.leased(key, parent, name)?.ino === 0;
     }
     const names = this.directory(parent);
     const known = names?.get(name);
@@ -296,11 +295,6 @@ export class PartialState implements State {
     directory ??= this.#names.getOrAdd(ino);
     this.#names.markComplete(directory);
     return directory;
-  }
-
-  /** The directory has no names but those that are known and those with a cookie in the set. */
-  narrowDirectory(ino: InodeNumber, cookies: CookieSet): void {
-    this.#names.getOrAdd(ino).narrow(cookies);
   }
 
   directories(): IterableIterator<DirectoryNames> {
@@ -340,6 +334,17 @@ export class PartialState implements State {
     else this.learnEntry(parent, { ...found.dirent, inode: found.inode }, askedSeq);
   }
 
+  /** Under the lease on the name. */
+  learnLeasedName(key: LeaseKey, parent: InodeNumber, name: Name, dirent: Dirent | null, askedSeq: number): void {
+    if (this.#names.seqOfLeased(key) <= askedSeq && this.#names.leased(key, parent, name) === undefined)
+      this.#names.setLeased(key, parent, name, dirent, 0);
+  }
+
+  /** The files behind the names of one lease. */
+  filesOf(nameKey: LeaseKey): InodeNumber[] {
+    return this.#names.filesOf(nameKey);
+  }
+
   learnEntry(parent: InodeNumber, entry: ListedEntry, askedSeq: number): void {
     this.#names.learn(parent, entry.name, entry, entry.cookie);
     this.learnChild(parent, entry, askedSeq);
@@ -359,10 +364,6 @@ export class PartialState implements State {
     this.#refuseBefore(Math.max(this.#inodes.settle(durableSeq), this.#names.settle(durableSeq), this.#xattrs.settle(durableSeq)));
   }
 
-  inodeCountIn(slot: number): number {
-    return this.#inodes.countIn(slot);
-  }
-
   /** The inodes of the slot of which something is cached. */
   inSlot(slot: number): InodeNumber[] {
     return [...new Set([this.#inodes, this.#names, this.#xattrs].flatMap((cache) => cache.inSlot(slot)))];
@@ -376,7 +377,7 @@ export class PartialState implements State {
   }
 
   isInUse(ino: InodeNumber): boolean {
-    return Math.max(this.#inodes.peek(ino)?.usedSeq ?? 0, this.sharedNames.seqOf(ino)) > this.#durableSeq();
+    return Math.max(this.#inodes.peek(ino)?.usedSeq ?? 0, this.#names.seqOfLeased(ino)) > this.#durableSeq();
   }
 
   /** The last command that changed what is cached of the inode. */
@@ -391,11 +392,8 @@ export class PartialState implements State {
     );
     for (const ino of dropped) this.#refuseBefore(this.#seqOf(ino));
     for (const ino of dropped) this.#inodes.drop(ino);
-    this.sharedNames.drop(key);
     for (const ino of dropped) {
-      const names = this.#names.get(ino);
-      if (names !== undefined) this.#proven.keep(names);
-      this.#names.drop(ino);
+      this.#names.unleased(ino);
       this.#xattrs.drop(ino);
     }
   }
@@ -422,12 +420,11 @@ export class PartialState implements State {
   }
 
   #voidNames(): void {
-    this.#proven.clear();
-    this.sharedNames.voidAll((key) => this.#leases.isHeld(key as InodeNumber));
+    this.#names.voidProofs((key) => this.#leases.isHeld(key as InodeNumber));
   }
 
   #refuse(missing: Needed): never {
-    throw new NotLeased(this.isChanging ? "write" : "read", missing);
+    return missRecord(missing, this.isChanging ? "write" : "read");
   }
 
   #refuseBefore(seq: number): void {

@@ -1,5 +1,5 @@
 /** Results of reads: of bytes in memory, of zeros, and cut to a length. */
-import type { ReadResult } from "../vfs.ts";
+import type { ReadResult } from "../ports/vfs.ts";
 
 const zeros: Uint8Array = new Uint8Array(128 * 1024);
 const nothing = (): void => {};

@@ -6,9 +6,9 @@
  * mount. No write relies on them: space-gate.ts asks the servers itself.
  */
 import type { Clock } from "@cfs/core";
-import type { Durability } from "../commands/durability.ts";
-import type { Remote } from "../remote.ts";
-import type { FileSystemStatistics } from "../vfs.ts";
+import type { Durability } from "../backlog/durability.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { FileSystemStatistics } from "../ports/vfs.ts";
 
 export interface RecentStatisticsParts {
   readonly remote: Pick<Remote, "statistics">;

@@ -6,7 +6,7 @@
 import type { Clock, InodeNumber } from "@cfs/core";
 import { cacheName, isCached } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import type { Remote } from "../ports/remote.ts";
 
 /** A file is reported once in so long. */
 const periodMs = 250;

@@ -1,9 +1,9 @@
 /** Values of extended attributes that a client knows, bounded by bytes; evicted by inode, like the other caches (clock-hand.ts). */
 import type { InodeNumber } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
-import { ownedBytes } from "../commands/owned-bytes.ts";
 import { SlotIndex } from "../leases/slot-index.ts";
+import { missRecord } from "../ports/miss.ts";
 import { ClockHand } from "./clock-hand.ts";
+import { ownedBytes } from "./owned-bytes.ts";
 
 interface CachedValues {
   readonly ino: InodeNumber;
@@ -37,7 +37,7 @@ export class XattrCache {
   get(ino: InodeNumber, name: string): Uint8Array | null {
     const entry = this.#entries.get(ino);
     const value = entry?.values.get(name);
-    if (entry === undefined || value === undefined) throw new NotCached({ kind: "xattr", ino, name });
+    if (entry === undefined || value === undefined) missRecord({ kind: "xattr", ino, name });
     entry.isUsed = true;
     return value;
   }

@@ -2,13 +2,12 @@
 import { setImmediate } from "node:timers/promises";
 import { inodeNumber, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import { expect, test } from "vitest";
-import { Leases, NotLeased } from "../leases/leases.ts";
+import { Leases } from "../leases/leases.ts";
+import { lackOf, missRecord, mustWait } from "../ports/miss.ts";
 import { allLeased, idleParts } from "../testing/all-leased.ts";
 import { Attempts } from "./attempts.ts";
-import { MustWait } from "./must-wait.ts";
 
 /** Holds so many inodes, the ones that were fetched last; a fetch takes a turn of the loop. */
 class SmallCache {
@@ -31,7 +30,7 @@ class SmallCache {
   }
 
   need(inodes: readonly InodeNumber[]): void {
-    for (const ino of inodes) if (!this.#known.has(ino)) throw new NotCached({ kind: "inode", ino, withInline: false });
+    for (const ino of inodes) if (!this.#known.has(ino)) missRecord({ kind: "inode", ino, withInline: false });
   }
 }
 
@@ -58,7 +57,7 @@ test("one that waits for something else lets others fetch meanwhile, also for wh
   const stepOf = (ones: readonly InodeNumber[]) => (): Promise<string> => {
     cache.need(ones);
     if (!isReady) {
-      throw new MustWait(async () => {
+      mustWait(async () => {
         await cache.attempts.run(() => cache.need(inodes(31, 4)));
         isReady = true;
       });
@@ -97,14 +96,14 @@ test("an operation that has leases takes the others in their order before it fet
     return Promise.resolve();
   }, leases);
   const steps = [
-    new NotLeased("write", { kind: "xattr", ino: inodeNumber(1, 5), name: "user.x" }),
+    lackOf({ kind: "xattr", ino: inodeNumber(1, 5), name: "user.x" }, "write"),
     // Leased when the step ran, and given back right after it.
-    new NotCached({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }),
-    new NotCached({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }),
+    lackOf({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }, null),
+    lackOf({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }, null),
   ];
   await attempts.run(() => {
     const reason = steps.shift();
-    if (reason !== undefined) throw reason;
+    if (reason !== undefined) missRecord(reason.record, reason.mode);
   });
   expect(log).toEqual(["take 5", "take 2", "fetch inode"]);
 });

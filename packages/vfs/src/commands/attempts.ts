@@ -3,7 +3,7 @@
  * space.
  *
  * A step is synchronous up to its last change. What it lacks it throws before its first change
- * (NotCached, MustWait); then the step is run again from its beginning once that is there. So
+ * (miss.ts); then the step is run again from its beginning once that is there. So
  * between a check and the change that relies on it nothing else runs.
  *
  * Operations that need more records together than the cache holds evict each other's. One that has
@@ -14,13 +14,12 @@
  * other mounts may wait for what it has.
  */
 import { CfsError, isSlotKey } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
-import { Operation } from "../cache/pins.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
-import { inodeOfRecord, NotLeased } from "../leases/leases.ts";
-import type { Leases, Needed } from "../leases/leases.ts";
-import type { Awaitable } from "../vfs.ts";
-import { MustWait } from "./must-wait.ts";
+import type { Leases } from "../leases/leases.ts";
+import { Operation } from "../leases/pins.ts";
+import { lackOf, Miss, mustWait, recordMissIn } from "../ports/miss.ts";
+import type { Lack, Needed, RecordMiss } from "../ports/miss.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 
 /**
  * Far more than any step needs; a cache so small that it evicts what was just fetched would run in
@@ -76,24 +75,24 @@ export class Attempts {
     }
   }
 
-  async #resume<T>(first: Reason, step: () => Awaitable<T>, isChange: boolean, isAhead: boolean): Promise<T> {
+  async #resume<T>(first: Lack, step: () => Awaitable<T>, isChange: boolean, isAhead: boolean): Promise<T> {
     const operation = new Operation();
     const run = (): Awaitable<T> => {
       const { gate } = this;
       if (gate === null || isAhead) return this.#leases.run(operation, step);
       // The steps that go ahead may wait for a mount that waits for these leases.
       this.#leases.done(operation);
-      throw new MustWait(() => gate);
+      return mustWait(() => gate);
     };
     let reason = first;
     try {
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
         try {
-          if (attempt >= attemptsBeforeTurn && !isAhead && reason instanceof NotCached && operation.pinned.size === 0)
+          if (attempt >= attemptsBeforeTurn && !isAhead && reason.record !== null && reason.mode === null && operation.pinned.size === 0)
             return await (
               await this.#inTurn(reason, run)
             ).result;
-          await this.#waitFor(isChange || this.#willChange(reason) ? toChange(reason) : reason, operation, attempt, isAhead);
+          await this.#waitFor(this.#raised(reason, isChange), operation, attempt, isAhead);
           return await run();
         } catch (next) {
           reason = reasonToWait(next);
@@ -109,29 +108,27 @@ export class Attempts {
    * Where this mount and others take turns in making changes, a lease to read alone would have to
    * be given back at once.
    */
-  #willChange(reason: Reason): boolean {
-    return reason instanceof NotLeased && this.#leases.isWriter(reason.ino);
+  #raised(lack: Lack, isChange: boolean): Lack {
+    if (lack.record === null || lack.mode !== "read") return lack;
+    return isChange || this.#leases.isWriter(lack.ino) ? { ...lack, mode: "write" } : lack;
   }
 
-  async #waitFor(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
-    if (reason instanceof MustWait && reason.isLong) this.#leases.done(operation);
-    if (reason instanceof MustWait) return this.#wakeable(reason.until());
-    if (reason instanceof NotLeased && !this.#comesAlong(reason, operation, attempt)) return this.#leases.acquire(operation, reason);
-    const missing = this.#neededOf(reason);
-    if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
-    else if (!operation.hasPinned(inodeOfRecord(missing))) {
-      // Its lease may be gone by now, and a fetch would wait for it out of order.
-      return this.#leases.acquire(operation, new NotLeased("read", missing));
+  async #waitFor(lack: Lack, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
+    if (lack.record === null) {
+      if (lack.isLong) this.#leases.done(operation);
+      return this.#wakeable(lack.until());
     }
-    // A fetch for a change joins no prefetch, which would wait for the gate.
-    await this.#wakeable(this.#fetch(missing, isAhead || (reason instanceof NotLeased && reason.mode === "write")));
+    if (lack.mode !== null && !this.#comesAlong(lack, operation, attempt)) return this.#leases.acquire(operation, lack);
+    const missing = this.#neededOf(lack);
+    if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
+    // Its lease may be gone by now, and a fetch would wait for it out of order.
+    else if (!operation.hasPinned(lack.ino)) return this.#leases.acquire(operation, lackOf(missing, "read"));
+    await this.#wakeable(this.#fetch(missing, isAhead || lack.mode === "write"));
   }
 
   /** The shared lease was enough for the step. A fetch for more would wait for its own pin. */
-  #neededOf(reason: NotCached | NotLeased): Needed {
-    const { missing } = reason;
-    const isShared = reason instanceof NotCached && missing.kind !== "dirent" && this.#leases.isShared(missing.ino);
-    return isShared ? { ...missing, mayShare: true } : missing;
+  #neededOf({ record, mode, ino }: RecordMiss): Needed {
+    return mode === null && record.kind !== "dirent" && this.#leases.isShared(ino) ? { ...record, mayShare: true } : record;
   }
 
   /** Runs the steps that wait again. One may do without what it waits for, if that is dark now. */
@@ -151,8 +148,8 @@ export class Attempts {
    * Whether a fetch is enough. Not for an operation that has leases already, which others may wait
    * for, or that somebody else was faster than.
    */
-  #comesAlong({ missing, mode, ino }: NotLeased, { pinned }: Operation, attempt: number): boolean {
-    const isFetched = !isSlotKey(ino) && (mode === "read" || missing.kind !== "xattr");
+  #comesAlong({ record, mode, ino }: RecordMiss, { pinned }: Operation, attempt: number): boolean {
+    const isFetched = !isSlotKey(ino) && (mode === "read" || record.kind !== "xattr");
     return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
   }
 
@@ -160,19 +157,20 @@ export class Attempts {
    * Fetches alone until the step has all its records. The turn ends with the step's synchronous
    * part: what it waits for afterwards may need fetches of others, or its own.
    */
-  async #inTurn<T>(first: NotCached, step: () => Awaitable<T>): Promise<{ readonly result: Awaitable<T> }> {
+  async #inTurn<T>(first: RecordMiss, step: () => Awaitable<T>): Promise<{ readonly result: Awaitable<T> }> {
     while (this.#turn !== null) await this.#turn;
     let end = (): void => undefined;
     this.#turn = new Promise((resolve) => (end = resolve));
     try {
-      let { missing } = first;
+      let missing = first.record;
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
         await this.#fetch(missing, false);
         try {
           return { result: step() };
         } catch (reason) {
-          if (!(reason instanceof NotCached)) throw reason;
-          missing = reason.missing;
+          const miss = recordMissIn(reason);
+          if (miss?.mode !== null) throw reason;
+          missing = miss.record;
         }
       }
       throw gaveUp();
@@ -183,16 +181,10 @@ export class Attempts {
   }
 }
 
-type Reason = NotCached | NotLeased | MustWait;
-
 /** Rethrows everything else. */
-function reasonToWait(reason: unknown): Reason {
-  if (reason instanceof NotCached || reason instanceof NotLeased || reason instanceof MustWait) return reason;
+function reasonToWait(reason: unknown): Lack {
+  if (reason instanceof Miss) return reason.lack;
   throw reason;
-}
-
-function toChange(reason: Reason): Reason {
-  return reason instanceof NotLeased ? new NotLeased("write", reason.missing) : reason;
 }
 
 function gaveUp(): CfsError {

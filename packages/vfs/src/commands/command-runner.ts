@@ -7,21 +7,21 @@
  * a reap of an inode that is no longer cached, and a write under a stake.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf, withoutVia } from "@cfs/namespace";
+import { applyCommand, homeShardOf, isAtimeUpdate, shardOf, withoutVia } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Inode, Moment, Write } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
-import { NotLeased } from "../leases/leases.ts";
-import { LockGuard } from "../operations/lock-guard.ts";
-import { noteName, noteSeen } from "../outages/basis.ts";
-import type { Basis, GrowingBasis, SeenInode } from "../outages/basis.ts";
-import type { Remote } from "../remote.ts";
-import type { Awaitable } from "../vfs.ts";
+import { noteName, noteSeen } from "../ports/basis.ts";
+import type { Basis, GrowingBasis, SeenInode } from "../ports/basis.ts";
+import { recordMissIn } from "../ports/miss.ts";
+import { quickError, quickErrorOf } from "../ports/quick-error.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 import type { Attempts } from "./attempts.ts";
 import { CrashOrder } from "./crash-order.ts";
-import type { Durability } from "./durability.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
-import { quickError, quickErrorOf } from "./quick-error.ts";
+import { LockGuard } from "./lock-guard.ts";
 import { ShardUses } from "./shard-uses.ts";
 import { StampClock } from "./stamp-clock.ts";
 import type { PooledPayload } from "./write-memory.ts";
@@ -190,7 +190,7 @@ export class CommandRunner {
   }
 
   /**
-   * Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that
+   * Applies and submits, inside a step. Throws a miss before any change, or a CfsError that
    * names the command.
    */
   apply(plain: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
@@ -280,7 +280,7 @@ export class CommandRunner {
       this.apply(command);
     } catch (reason) {
       // Without a lease it is not cached either.
-      if (!(reason instanceof NotCached || reason instanceof NotLeased)) throw reason;
+      if (recordMissIn(reason) === null) throw reason;
       this.#state.orphans.delete(ino);
       this.#submit(command, null, 0);
       this.#state.voidInode(ino, this.#durability.lastSeq);

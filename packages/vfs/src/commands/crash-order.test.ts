@@ -2,11 +2,11 @@
 import { CfsError, inodeNumber } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import { expect, test } from "vitest";
+import { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
-import type { Basis } from "../outages/basis.ts";
-import { needsOf } from "../outages/parked-needs.ts";
+import { needsOf } from "../conflicts/parked-needs.ts";
+import type { Basis } from "../ports/basis.ts";
 import { CrashOrder } from "./crash-order.ts";
-import { Durability } from "./durability.ts";
 import { ShardUses } from "./shard-uses.ts";
 
 const [directory, file] = [inodeNumber(5, 1), inodeNumber(6, 3)];

@@ -8,9 +8,9 @@ import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isAtimeUpdate, shardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
-import type { Basis } from "../outages/basis.ts";
-import type { ParkedChange } from "../remote.ts";
-import type { Durability } from "./durability.ts";
+import type { Durability } from "../backlog/durability.ts";
+import type { Basis } from "../ports/basis.ts";
+import type { ParkedChange } from "../ports/remote.ts";
 import type { ShardUses } from "./shard-uses.ts";
 
 /** The last command of some kind, and the last one with another home than that. */

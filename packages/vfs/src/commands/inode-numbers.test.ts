@@ -3,10 +3,10 @@ import type { GrantedLease, InodeNumber, Name } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import { expect, test } from "vitest";
-import type { Remote } from "../remote.ts";
+import { Miss } from "../ports/miss.ts";
+import type { Remote } from "../ports/remote.ts";
 import { InodeNumbers } from "./inode-numbers.ts";
 import type { NewPlace } from "./inode-numbers.ts";
-import { MustWait } from "./must-wait.ts";
 
 const oneShard: Placement = { shardCount: 1, isScattered: false };
 
@@ -32,7 +32,7 @@ function fresh(slot: number): GrantedLease {
 
 test("gives every number once, asks early for more, and never runs dry while the server answers", async () => {
   const { numbers, asked } = opened(10);
-  expect(() => numbers.peek(place("file", rootInode))).toThrow(MustWait);
+  expect(() => numbers.peek(place("file", rootInode))).toThrow(Miss);
   await numbers.refill(0);
   const seen = new Set<number>();
   for (let at = 0; at < 100; at++) {
@@ -60,9 +60,9 @@ test("a directory of another shard gets its number from there, and stays at home
   const { numbers, asked } = opened(1000, { shardCount: 2, isScattered: true });
   const parent = inodeNumber(5, 76);
   const made = place("directory", parent);
-  expect(() => numbers.peek(made)).toThrow(MustWait);
+  expect(() => numbers.peek(made)).toThrow(Miss);
   await numbers.refill(1);
-  expect(() => numbers.peek(made)).toThrow(MustWait);
+  expect(() => numbers.peek(made)).toThrow(Miss);
   await numbers.refill(0);
   expect(shardKeyOf(numbers.peek(made))).toBe(76);
   numbers.addSlots([fresh(98), fresh(99)]);
@@ -77,7 +77,7 @@ test("a lost session voids its ranges, also one that is on its way", async () =>
   const coming = numbers.refill(0);
   numbers.reset();
   await coming;
-  expect(() => numbers.peek(place("file", rootInode))).toThrow(MustWait);
+  expect(() => numbers.peek(place("file", rootInode))).toThrow(Miss);
   await numbers.refill(0);
   expect(numbers.peek(place("file", rootInode))).toBeGreaterThan(0);
 });
@@ -92,9 +92,9 @@ async function burst(numbers: InodeNumbers, count: number): Promise<{ readonly w
       numbers.take(ino);
       shards.push(shardOf(ino, 64));
     } catch (reason) {
-      if (!(reason instanceof MustWait)) throw reason;
+      if (!(reason instanceof Miss) || reason.lack.record !== null) throw reason;
       waitCount++;
-      await reason.until();
+      await reason.lack.until();
     }
   }
   return { waitCount, shards };

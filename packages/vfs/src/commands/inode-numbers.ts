@@ -17,8 +17,8 @@ import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
 import { isSpread, shardAfter, shardOf, shardOfNewDirectory } from "@cfs/namespace";
 import type { FileKind } from "@cfs/namespace";
 import type { Leases } from "../leases/leases.ts";
-import type { Remote } from "../remote.ts";
-import { MustWait } from "./must-wait.ts";
+import { mustWait } from "../ports/miss.ts";
+import type { Remote } from "../ports/remote.ts";
 
 interface Range {
   next: number;
@@ -75,7 +75,7 @@ export class InodeNumbers {
   }
 
   /**
-   * The number for a new node; not used up yet. @throws MustWait until its shard has granted some
+   * The number for a new node; not used up yet. It ends the step until its shard has granted some
    */
   peek(place: NewPlace): InodeNumber {
     const { kind, parent, beside } = place;
@@ -141,7 +141,7 @@ export class InodeNumbers {
     if (numbers.left > 0) return numbers;
     // A program that has caught up with the round makes many directories, and should wait once.
     const aheadCount = shard !== this.#peekedShard ? 0 : this.#round === null ? 1 : shardsAheadMax;
-    throw new MustWait(() => {
+    mustWait(() => {
       const refill = this.refill(shard);
       this.#askBehind(shard, aheadCount);
       return refill;

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "@cfs/core";
 import { rootFilesSlot } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import type { Remote } from "../ports/remote.ts";
 
 /** Enough for the files that a database or a group of virtual machines begins with. */
 const burstCountMax = 32;

@@ -5,7 +5,7 @@
  * that use one of its shards. So it goes to the shard that it shares with the latest command: a
  * link follows the writes of its file, and renames from many directories meet at their target.
  */
-import type { Durability } from "./durability.ts";
+import type { Durability } from "../backlog/durability.ts";
 
 export class ShardUses {
   readonly #durability: Pick<Durability, "lastSeq" | "durableSeq">;

@@ -7,11 +7,11 @@
  * Before that it waits, as long as the servers have garbage to free.
  */
 import type { InodeNumber } from "@cfs/core";
-import type { Remote } from "../remote.ts";
-import { needsNone } from "./durability.ts";
-import type { Durability } from "./durability.ts";
-import { MustWait } from "./must-wait.ts";
-import { quickError } from "./quick-error.ts";
+import { needsNone } from "../backlog/durability.ts";
+import type { Durability } from "../backlog/durability.ts";
+import { mustWait } from "../ports/miss.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Remote } from "../ports/remote.ts";
 
 /** What one operation has learnt so far; a new one for each. */
 export interface SpaceQuestion {
@@ -55,13 +55,13 @@ export class SpaceGate {
     if (question.isFresh && this.#durability.isSpaceSettled) {
       if (range === null || question.promisedBytes !== null) {
         if ((question.waitCount ?? 0) >= waitsMax) throw quickError("NO_SPACE", `no free space for ${needBytes} bytes`);
-        throw new MustWait(() => this.#awaitSpace(needBytes - (question.promisedBytes ?? 0), question), true);
+        mustWait(() => this.#awaitSpace(needBytes - (question.promisedBytes ?? 0), question), true);
       }
-      throw new MustWait(async () => {
+      mustWait(async () => {
         question.promisedBytes = await this.#remote.promisedBytes(range.ino, range.offsetBytes, range.lengthBytes);
       });
     }
-    throw new MustWait(async () => {
+    mustWait(async () => {
       await this.#refresh(needBytes);
       question.isFresh = true;
     });

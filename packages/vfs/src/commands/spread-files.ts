@@ -10,7 +10,7 @@ import { inodeNumber } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { shardAfter, shardOf, shardOfNewDirectory } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import type { Remote } from "../ports/remote.ts";
 
 const largeBytes = 1 << 20;
 const inShared = { entriesMin: 8, priceBytes: 4 << 20 };

@@ -7,11 +7,11 @@
  * Invariant: a run has the same effect as its writes in their order.
  */
 import type { Inode, Write } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import { contestedBytes } from "../backlog/durability.ts";
+import type { Durability } from "../backlog/durability.ts";
+import type { Remote } from "../ports/remote.ts";
 import type { Attempts } from "./attempts.ts";
 import type { CommandRunner } from "./command-runner.ts";
-import { contestedBytes } from "./durability.ts";
-import type { Durability } from "./durability.ts";
 import { pieceBytesMax } from "./write-memory.ts";
 import type { PooledPayload, WriteMemory } from "./write-memory.ts";
 

@@ -9,16 +9,16 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { seekHole, trashTimeUs } from "@cfs/namespace";
 import type { Inode, Moment, TrashId } from "@cfs/namespace";
-import { markedTime } from "../applier/ctime-marks.ts";
 import { InodeCopies, isUntouched } from "../applier/inode-copies.ts";
 import type { EntryName, LiveTree } from "../applier/live-tree.ts";
 import type { Walk } from "../applier/walk.ts";
 import type { CachedVfs } from "../cached-vfs.ts";
 import type { ChangeTerms } from "../commands/command-runner.ts";
-import { openReadWrite } from "../operations/handles.ts";
+import { openReadWrite } from "../hand-over/handles.ts";
 import { swapName } from "../operations/name-swaps.ts";
-import type { QuotaRemote } from "../quotas/quota-remote.ts";
-import type { Caller } from "../vfs.ts";
+import { markedTime } from "../ports/ctime-marks.ts";
+import type { QuotaRemote } from "../ports/quota-remote.ts";
+import type { Caller } from "../ports/vfs.ts";
 
 export interface MoveParts {
   readonly vfs: CachedVfs;

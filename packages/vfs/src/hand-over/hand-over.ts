@@ -8,7 +8,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
-import { CountTable } from "../cache/count-table.ts";
+import { CountTable } from "./count-table.ts";
 import { chunkBytes, Shelves } from "./shelves.ts";
 import type { MappedMemory, Shelf } from "./shelves.ts";
 

@@ -7,9 +7,9 @@
  */
 import { CfsError } from "@cfs/core";
 import type { FileLock, InodeNumber } from "@cfs/core";
-import { LatchedErrors } from "../commands/latched-errors.ts";
-import type { FileHandle } from "../operations/handles.ts";
 import type { HandOver } from "./hand-over.ts";
+import type { FileHandle } from "./handles.ts";
+import { LatchedErrors } from "./latched-errors.ts";
 import type { Shelf, ShelfRecord } from "./shelves.ts";
 
 export type LockOwner = Pick<FileLock, "kind" | "ino" | "owner">;

@@ -19,8 +19,6 @@ export interface HeldLease {
   isChanged: boolean;
   /** `HeldLeases.useCount` at its last use; 0 before the first. */
   usedAt: number;
-  /** This mount has had it before, and needs it again. */
-  isRegained: boolean;
   tenure?: object | undefined;
   /** From then on the kernel may cache a directory that others use too. */
   steadyAtMs?: number | undefined;
@@ -34,7 +32,6 @@ export class HeldLeases {
   /** The oldest comes first. */
   readonly #inodes: Map<LeaseKey, HeldLease> = new Map();
   readonly #index: SlotIndex<LeaseKey> = new SlotIndex();
-  readonly #shared: SlotIndex<LeaseKey> = new SlotIndex();
   /** By slot: the highest number of a lease in it that was given back. */
   readonly #releasedNumbers: Map<number, number> = new Map();
   /** Orders the uses of leases, at less cost than a clock. */
@@ -67,26 +64,13 @@ export class HeldLeases {
     return this.#index.in(slot);
   }
 
-  /** Without names and shared directories, which go back by rules of their own. */
-  plainInodesIn(slot: number): LeaseKey[] {
-    return this.inodesIn(slot).filter((key) => this.isPlain(key));
-  }
-
+  /** Names and shared directories are not. */
   isPlain(key: LeaseKey): boolean {
     return !isNameKey(key) && this.get(key)?.mode !== "shared";
   }
 
   countIn(slot: number): number {
     return this.#index.countIn(slot);
-  }
-
-  hasSharedIn(slot: number): boolean {
-    return this.#shared.countIn(slot) > 0;
-  }
-
-  *all(): Generator<[LeaseKey, HeldLease]> {
-    yield* this.#slots;
-    yield* this.#inodes;
   }
 
   oldestInodes(): IterableIterator<LeaseKey> {
@@ -109,12 +93,11 @@ export class HeldLeases {
   }
 
   set({ key, mode, number }: GrantedLease): HeldLease {
-    const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false, usedAt: 0, isRegained: false };
+    const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false, usedAt: 0 };
     if (held.mode !== mode) held.tenure = held.steadyAtMs = undefined;
     [held.mode, held.number] = [mode, number];
     this.#mapOf(key).set(key, held);
     if (!isSlotKey(key)) this.#index.add(key);
-    if (mode === "shared") this.#shared.add(key);
     return held;
   }
 
@@ -126,7 +109,6 @@ export class HeldLeases {
     if (mode !== "none") return released;
     this.#mapOf(key).delete(key);
     this.#index.delete(key);
-    this.#shared.delete(key);
     if (!this.mayBeReleased(released)) this.#releasedNumbers.set(slotOfKey(key), released.number);
     return released;
   }
@@ -150,7 +132,7 @@ export class HeldLeases {
   /** Returns the slots in which this mount had leases. */
   clear(): Set<number> {
     const slots = new Set([...this.#slots.keys(), ...this.#inodes.keys()].map(slotOfKey));
-    for (const all of [this.#slots, this.#inodes, this.#index, this.#shared, this.#releasedNumbers]) all.clear();
+    for (const all of [this.#slots, this.#inodes, this.#index, this.#releasedNumbers]) all.clear();
     return slots;
   }
 

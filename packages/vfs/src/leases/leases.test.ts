@@ -3,9 +3,11 @@ import { inodeNumber } from "@cfs/core";
 import type { GrantedLease, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
-import { Operation } from "../cache/pins.ts";
+import { Validities } from "../kernel/validities.ts";
+import { lackOf } from "../ports/miss.ts";
 import { idleParts } from "../testing/all-leased.ts";
-import { Leases, NotLeased } from "./leases.ts";
+import { Leases } from "./leases.ts";
+import { Operation } from "./pins.ts";
 
 const ino = 65_540 as InodeNumber;
 
@@ -53,7 +55,7 @@ test("an operation goes on when its lease came with another answer, though its o
   const { leases } = opened(() => new Promise<void>(() => undefined));
   const operation = new Operation();
   const missing = { kind: "inode", ino, withInline: false } as const;
-  const acquired = leases.acquire(operation, new NotLeased("write", missing));
+  const acquired = leases.acquire(operation, lackOf(missing, "write"));
   leases.granted([{ key: 4, mode: "write", number: 1 }]);
   await acquired;
   expect([...operation.pinned]).toEqual([ino]);
@@ -107,7 +109,7 @@ test.each(["none", "read"] as const)("a slow reply does not bring back a lease t
 test("an operation loses its pins when the leases expire, because its fetch may wait for other mounts", async () => {
   const { leases, released, clock } = opened();
   leases.granted([{ key: 4, mode: "write", number: 1 }]);
-  await leases.acquire(new Operation(), new NotLeased("write", { kind: "inode", ino, withInline: false }));
+  await leases.acquire(new Operation(), lackOf({ kind: "inode", ino, withInline: false }, "write"));
   leases.clear();
   leases.granted([{ key: 4, mode: "write", number: 2 }]);
   leases.recall({ key: 4, mode: "none", number: 2 });
@@ -119,7 +121,7 @@ test("a slot is split while an operation has an inode pinned, and that inode sta
   const { leases, released, clock } = opened();
   leases.granted([{ key: 4, mode: "write", number: 1 }]);
   const operation = new Operation();
-  await leases.acquire(operation, new NotLeased("write", { kind: "inode", ino, withInline: false }));
+  await leases.acquire(operation, lackOf({ kind: "inode", ino, withInline: false }, "write"));
   leases.recall({ key: 4, mode: "none", number: 1, kind: "split" });
   leases.recall({ key: ino, mode: "none", number: 1 });
   await clock.run(100);
@@ -134,7 +136,7 @@ test("an operation that finds ever new inodes of one slot takes the whole slot",
   leases.granted([{ key: 4, mode: "write", number: 1 }]);
   const operation = new Operation();
   for (let count = 1; count < 12; count++)
-    await leases.acquire(operation, new NotLeased("read", { kind: "inode", ino: inodeNumber(count, 4), withInline: false }));
+    await leases.acquire(operation, lackOf({ kind: "inode", ino: inodeNumber(count, 4), withInline: false }, "read"));
   expect([...operation.pinned]).toEqual([4]);
 });
 
@@ -151,9 +153,10 @@ test("a read from before the end of all leases holds up no recall", async () => 
 
 test("soon after a conflict a writer's kernel keeps the attributes of a directory, but no names and no files", async () => {
   const { leases, clock } = opened();
+  const validities = new Validities({ leases, clock });
   const kept = (): boolean[] => {
-    const { attributesMs, entryMs } = leases.validityOfDirectory(ino);
-    return [attributesMs > 0, entryMs > 0, leases.validityOfFile(ino).attributesMs > 0];
+    const { attributesMs, entryMs } = validities.ofDirectory(ino);
+    return [attributesMs > 0, entryMs > 0, validities.of(ino).attributesMs > 0];
   };
   leases.granted([{ key: 4, mode: "write", number: 1 }]);
   leases.contest(ino);

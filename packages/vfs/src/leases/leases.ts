@@ -1,86 +1,32 @@
 /**
  * The leases of this mount: which inodes its copy of the state may be used for.
  *
- * A step asks for each record that it reads (`allows`); without a lease it is cut short by
- * NotLeased, gets the lease, and runs again. What it waited for is pinned until it has run
+ * A step asks for each record that it reads (`allows`); without a lease it ends with a miss,
+ * gets the lease, and runs again. What it waited for is pinned until it has run
  * (pins.ts). recalls.ts gives leases back.
  * Invariant: once no lease covers an inode, nothing that is cached of it is used any more, here or
  * in the kernel.
  */
 import { isSlotKey, slotOfKey } from "@cfs/core";
-import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Name, Recall, WantedLease } from "@cfs/core";
-import { nameKeyOf } from "@cfs/namespace";
-import type { Missing } from "@cfs/namespace";
-import { compareKeys, Pins } from "../cache/pins.ts";
-import type { Operation } from "../cache/pins.ts";
-import type { Validity } from "../vfs.ts";
-import type { KeptMode } from "./early-returns.ts";
+import type { Clock, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
+import { IdleLeases, Turns } from "@cfs/guesses";
+import { missRecord } from "../ports/miss.ts";
+import type { RecordMiss } from "../ports/miss.ts";
 import { HeldLeases } from "./held-leases.ts";
 import type { HeldLease } from "./held-leases.ts";
 import { LeaseHistory } from "./lease-history.ts";
+import { compareKeys, Pins } from "./pins.ts";
+import type { Operation } from "./pins.ts";
 import { Recalls } from "./recalls.ts";
-import type { GivingBack } from "./recalls.ts";
-import { Turns } from "./turns.ts";
-
-/**
- * `mayShare` with an inode or an attribute: a shared lease will do. With a name: its directory is
- * shared, so the name has a lease of its own.
- */
-export type Needed = Missing & {
-  readonly mayShare?: boolean;
-  /** The name that has led to the inode. Its neighbours may be needed next. */
-  readonly via?: { readonly parent: InodeNumber; readonly name: Name };
-};
-
-/** Thrown by a step before its first change: it runs again when the mount has the lease. */
-export class NotLeased extends Error {
-  override readonly name: string = "NotLeased";
-  readonly ino: InodeNumber;
-  readonly mode: HeldMode;
-  /** The record that was wanted: fetching it brings a lease to read along. */
-  readonly missing: Needed;
-
-  constructor(mode: HeldMode, missing: Needed) {
-    // Each new name of a shared directory throws one, and nobody reads its costly stack.
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 0;
-    super("not leased");
-    Error.stackTraceLimit = stackTraceLimit;
-    this.ino = inodeOfRecord(missing);
-    this.mode = mode;
-    this.missing = missing;
-  }
-}
-
-/** The inode whose lease covers the record. The key of a name counts as one. */
-export function inodeOfRecord(missing: Needed): InodeNumber {
-  if (missing.kind !== "dirent") return missing.ino;
-  return missing.mayShare === true ? (nameKeyOf(missing.parent, missing.name) as InodeNumber) : missing.parent;
-}
+import type { GivingBack, KeptMode } from "./recalls.ts";
 
 export interface LeasesParts extends GivingBack {
+  readonly clock: Clock;
   /** Asks the server; resolves when all are granted, which `granted` hears before. */
   readonly take: (leases: readonly WantedLease[]) => Promise<void>;
   /** Nobody serves its shard now. */
   readonly isDark?: (key: LeaseKey) => boolean;
 }
-
-/** Long enough to cost nothing, short enough that a kernel drops what it never uses again. */
-const trustedMs = 3_600_000;
-const trusted: Validity = Object.freeze({ attributesMs: trustedMs, entryMs: trustedMs });
-const untrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: 0 });
-/**
- * What the kernel keeps of a directory that others use too. A shared lease proves only its name.
- * A writer is the next to be recalled, and a name costs more to take back than attributes.
- */
-const steadyValidity: Readonly<Record<HeldLease["mode"], Validity>> = {
-  none: untrusted,
-  shared: Object.freeze({ attributesMs: 0, entryMs: trustedMs }),
-  read: trusted,
-  write: Object.freeze({ attributesMs: trustedMs, entryMs: 0 }),
-};
-/** A lease that has lasted two turns is not being passed back and forth. */
-const steadyMs = 100;
 
 interface Waiting {
   readonly operation: Operation;
@@ -94,7 +40,7 @@ export class Leases {
   readonly #parts: LeasesParts;
   readonly #held: HeldLeases = new HeldLeases();
   readonly #pins: Pins = new Pins();
-  readonly #history: LeaseHistory;
+  readonly #history: LeaseHistory = new LeaseHistory();
   /** Of leases that others had before. */
   readonly #turns: Turns;
   readonly #recalls: Recalls;
@@ -110,9 +56,9 @@ export class Leases {
 
   constructor(parts: LeasesParts) {
     this.#parts = parts;
-    this.#history = new LeaseHistory(parts.clock);
     this.#turns = new Turns(parts.clock);
-    this.#recalls = new Recalls(parts, { held: this.#held, pins: this.#pins, history: this.#history, turns: this.#turns });
+    const idle = new IdleLeases({ clock: parts.clock, leases: this });
+    this.#recalls = new Recalls(parts, { held: this.#held, pins: this.#pins, history: this.#history, turns: this.#turns, idle });
   }
 
   /** Inside a step: whether the inode, or all of a slot, may be read or changed. */
@@ -127,7 +73,7 @@ export class Leases {
 
   /** Inside a step. */
   mustAllowChange(ino: InodeNumber): void {
-    if (!this.allows(ino, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
+    if (!this.allows(ino, true)) missRecord({ kind: "inode", ino, withInline: false }, "write");
   }
 
   /** As `allows`, for a shared lease. `allows` and `isHeld` are false under one. */
@@ -157,9 +103,7 @@ export class Leases {
 
   #mayGoOn(key: LeaseKey, isChange: boolean): boolean {
     if (this.#isForPages || this.#running?.hasPinned(key) === true) return true;
-    const mayGoOn = this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);
-    if (!mayGoOn) this.#turns.conflicts(key);
-    return mayGoOn;
+    return this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);
   }
 
   isHeld(ino: InodeNumber): boolean {
@@ -183,13 +127,14 @@ export class Leases {
     return this.#held.covering(ino, "write") !== undefined && !this.isRecalled(ino);
   }
 
-  isPinned(ino: InodeNumber): boolean {
-    return this.#pins.overlap(ino);
-  }
-
   /** The kernel is forgetting the inode, and nothing can keep its lease any more. */
   isLeaving(ino: InodeNumber): boolean {
     return !this.#recalls.isEmpty && this.#recalls.inTheWay(ino, null).some(({ isUnderWay }) => isUnderWay);
+  }
+
+  /** The simulator waits for this. */
+  isPinned(key: LeaseKey): boolean {
+    return this.#pins.overlap(key);
   }
 
   isRecalled(ino: InodeNumber): boolean {
@@ -211,51 +156,37 @@ export class Leases {
     }
   }
 
-  /**
-   * How long the kernel may keep the attributes of the inode, the names that lead to it, and the
-   * names that are missing in it.
-   */
-  validityOf(ino: InodeNumber): Validity {
-    return this.isHeld(ino) && !this.isContested(ino) ? this.#trust(ino, trusted) : untrusted;
+  /** The lease under which the inode can be read, or is shared. */
+  leaseOn(ino: InodeNumber): HeldLease | undefined {
+    return this.isShared(ino) ? this.#held.get(ino) : this.#held.covering(ino, "read");
   }
 
-  /**
-   * Each path through a directory costs two requests while the kernel keeps nothing of it. So a
-   * steady lease is trusted although others use the directory.
-   */
-  validityOfDirectory(ino: InodeNumber): Validity {
-    const isShared = this.isShared(ino);
-    const held = isShared ? this.#held.get(ino) : this.#held.covering(ino, "read");
-    if (held === undefined || !(isShared || this.isContested(ino))) return this.validityOf(ino);
-    const nowMs = this.#parts.clock.monotonicMs();
-    return nowMs < (held.steadyAtMs ??= nowMs + steadyMs) ? this.validityOf(ino) : this.#trust(ino, steadyValidity[held.mode]);
-  }
-
-  #trust(ino: InodeNumber, validity: Validity): Validity {
+  /** The kernel is about to cache the inode. False if it may not, because the lease is leaving. */
+  trust(ino: InodeNumber): boolean {
     const slot = slotOfKey(ino);
-    if (this.isRecalled(ino) || this.#recalls.isSplitting(slot)) return untrusted;
+    if (this.isRecalled(ino) || this.#recalls.isSplitting(slot)) return false;
     for (const held of [this.#held.get(slot), this.#held.get(ino)]) if (held !== undefined) held.isTrusted = true;
-    return validity;
+    return true;
   }
 
-  /** The same for a file. The kernel keeps nothing under a lease that is about to end. */
-  validityOfFile(ino: InodeNumber): Validity {
-    const { returns } = this.#recalls;
-    return returns.linger(ino) && returns.keptOf(ino) === "none" ? untrusted : this.validityOf(ino);
+  /** Other mounts change the inode too, or did a moment ago. Only speed may depend on it. */
+  isContested(ino: InodeNumber, withinMs?: number): boolean {
+    return this.#turns.isContested(ino, withinMs);
   }
 
-  /** Other mounts change the inode too, or did a moment ago. */
-  isContested(ino: InodeNumber): boolean {
-    return this.#history.isContested(ino);
-  }
-
-  wasContestedWithin(ino: InodeNumber, spanMs: number): boolean {
-    return this.#history.wasContestedWithin(ino, spanMs);
+  /** Whether another mount has ever taken the inode from this one, to change it. */
+  wasTaken(ino: InodeNumber): boolean {
+    return this.#history.wasTaken(ino);
   }
 
   /** Other mounts have just used the inode beside this one. */
   contest(ino: InodeNumber): void {
-    this.#history.contest(ino);
+    this.#history.taken(ino);
+    this.#turns.contest(ino, this.#turns.isWriter(ino));
+  }
+
+  hasTurn(ino: InodeNumber): boolean {
+    return this.#turns.has(ino);
   }
 
   endTurn(ino: InodeNumber): void {
@@ -277,7 +208,7 @@ export class Leases {
 
   /** Whether this mount and others take turns in changing the inode. */
   isWriter(ino: InodeNumber): boolean {
-    return this.#history.isWriter(ino);
+    return this.#turns.isWriter(ino);
   }
 
   /** Whether another mount may have had the inode since this one knows it. */
@@ -313,11 +244,11 @@ export class Leases {
   }
 
   /**
-   * Resolves when the operation has pinned everything that it is known to need, `missing` among it.
+   * Resolves when the operation has pinned everything that it is known to need, the miss among it.
    */
-  async acquire(operation: Operation, missing: NotLeased): Promise<void> {
+  async acquire(operation: Operation, { ino, mode: wanted, record }: RecordMiss): Promise<void> {
     const { needs, pinned } = operation;
-    const first = operation.need(missing.ino, missing.mode, missing.missing.mayShare === true && missing.missing.kind !== "dirent");
+    const first = operation.need(ino, wanted ?? "read", record.mayShare === true && record.kind !== "dirent");
     for (const key of [...pinned]) if (compareKeys(key, first) >= 0) this.#unpin(operation, key);
     for (const [key, mode] of [...needs].toSorted(([one], [other]) => compareKeys(one, other))) {
       while (!pinned.has(key)) await this.#pin(operation, key, mode);
@@ -385,11 +316,6 @@ export class Leases {
     this.#turns.busyUntil(fetched);
   }
 
-  /** A program has written to the file. */
-  wrote(ino: InodeNumber, lengthBytes: number): void {
-    this.#turns.wrote(ino, lengthBytes);
-  }
-
   /**
    * A command is making this inode. No other mount knows it, so this one may write it.
    *
@@ -411,8 +337,7 @@ export class Leases {
       const outcome = this.#held.grant(lease);
       if (outcome === "doubtful") this.#recalls.refuse(lease);
       if (outcome !== "taken" || before === lease.mode) continue;
-      this.#recalls.sweeps.regained(lease.key);
-      if (this.#history.has(lease.key)) this.#regained(lease, before !== undefined);
+      if (isSlotKey(lease.key) ? this.#history.has(lease.key) : this.#history.wasWanted(lease.key)) this.#turns.begin(lease.key);
     }
     for (const { operation, key, mode, isPinned } of this.#waiting) {
       if (!this.#serves(operation, key, mode) || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;
@@ -423,21 +348,27 @@ export class Leases {
     if (leases.some(({ key }) => !isSlotKey(key))) this.#recalls.limitInodes();
   }
 
-  #regained({ key, mode }: Lease, isUpgrade: boolean): void {
-    const firstKind = mode === "read" ? "reading" : "usual";
-    (this.#held.get(key) as HeldLease).isRegained = true;
-    if (isSlotKey(key) || this.#history.wasWanted(key)) this.#turns.begin(key, isUpgrade ? "upgrade" : firstKind);
-    else if (this.#held.isPlain(key)) this.#recalls.returns.regained(key, mode === "write" && !isUpgrade);
-  }
-
   /** See `Recalls.giveBack`. Not inside a step. */
-  giveBack(keys: readonly LeaseKey[], mode: KeptMode = "none"): void {
-    this.#recalls.giveBack(keys, mode);
+  giveBack(keys: readonly LeaseKey[], mode: KeptMode = "none"): Promise<void> {
+    return this.#recalls.giveBack(keys, mode);
   }
 
-  /** A program has closed a handle of the file. */
-  closed(ino: InodeNumber): void {
-    this.#recalls.returns.closed(ino);
+  /** Rises with each use of a lease. */
+  get useCount(): number {
+    return this.#held.useCount;
+  }
+
+  lastUseOf(key: LeaseKey): number {
+    return this.#held.get(key)?.usedAt ?? 0;
+  }
+
+  countIn(slot: number): number {
+    return this.#held.countIn(slot);
+  }
+
+  /** Without names and shared directories. */
+  inodesIn(slot: number): LeaseKey[] {
+    return this.#held.inodesIn(slot).filter((key) => this.#held.isPlain(key));
   }
 
   recall(recall: Recall): void {
@@ -453,7 +384,7 @@ export class Leases {
   /** The session has ended, or may have: nothing is leased or pinned any more. */
   clear(): void {
     this.#clearCount++;
-    for (const slot of this.#held.clear()) this.#history.released(slot, false);
+    for (const slot of this.#held.clear()) this.#history.released(slot);
     this.#turns.clear();
     this.#recalls.clear();
     // Their fetches now wait for leases in any order.

@@ -1,15 +1,15 @@
 /** Decides whether requests for pages go on while the kernel forgets files (slot-forgetting.ts). */
-import { MustWait } from "../commands/must-wait.ts";
+import { mustWait } from "../ports/miss.ts";
 
 export class PageGate {
   /** A request has passed. A read may still be on its way to the server then. */
   wasPassed = false;
   #opened: PromiseWithResolvers<void> | null = null;
 
-  /** Throws MustWait if the gate is closed, unless the kernel cannot go on without the request. */
+  /** Ends the step if the gate is closed, unless the kernel cannot go on without the request. */
   pass(isUrgent: boolean): void {
     const opened = this.#opened;
-    if (opened !== null && !isUrgent) throw new MustWait(() => opened.promise);
+    if (opened !== null && !isUrgent) mustWait(() => opened.promise);
     this.wasPassed = true;
   }
 

@@ -6,31 +6,22 @@
  * forgotten. From the end of the turn on, new operations wait for it. After each release the server
  * asks again for what it still needs, so a recall that comes too late for a release is dropped.
  */
-import { isSlotKey, leaseStrength, modeLeft, slicesOf, slotOfKey } from "@cfs/core";
-import type { Clock, GrantedLease, LeaseKey, LeaseMode, Recall, ReleaseDetails } from "@cfs/core";
-import type { Operation, Pins } from "../cache/pins.ts";
-import { EarlyReturns } from "./early-returns.ts";
-import type { EarlyReturnsParts, KeptMode } from "./early-returns.ts";
+import { isSlotKey, leaseStrength, modeLeft, slotOfKey } from "@cfs/core";
+import type { GrantedLease, LeaseKey, LeaseMode, Recall, ReleaseDetails } from "@cfs/core";
+import type { IdleLeases, Turns } from "@cfs/guesses";
 import type { HeldLeases } from "./held-leases.ts";
 import type { LeaseHistory } from "./lease-history.ts";
 import { PageGate } from "./page-gate.ts";
+import type { Operation, Pins } from "./pins.ts";
 import { SlotSplits } from "./slot-splits.ts";
 import type { SlotSplitsParts } from "./slot-splits.ts";
-import { TreeSweeps } from "./tree-sweeps.ts";
-import type { TreeSweepsParts } from "./tree-sweeps.ts";
-import type { Turns } from "./turns.ts";
+
+/** What a mount keeps of a lease that it gives back unasked. */
+export type KeptMode = "none" | "read";
 
 /** What giving a lease back needs of the caches, the kernel and the server. */
-export interface GivingBack
-  extends
-    Pick<SlotSplitsParts, "contentsOf" | "knownToKernel" | "forgetClosed">,
-    Pick<EarlyReturnsParts, "isInUse" | "hurry">,
-    Pick<TreeSweepsParts, "cachedCountIn"> {
-  readonly clock: Clock;
+export interface GivingBack extends Pick<SlotSplitsParts, "contentsOf" | "knownToKernel" | "forgetClosed"> {
   readonly isOpen: (ino: LeaseKey) => boolean;
-  readonly openInodes: () => readonly LeaseKey[];
-  /** Submits the changes that this mount holds back under any lease. */
-  readonly sendHeldBack?: () => void;
   /** Has the kernel forget what may not be kept of the key. */
   readonly forget: (key: LeaseKey, keep: LeaseMode, gate: PageGate) => Promise<void>;
   /** Tells the server of leases on inodes that this mount is making. */
@@ -46,6 +37,7 @@ export interface RecallsState {
   readonly pins: Pins;
   readonly history: LeaseHistory;
   readonly turns: Turns;
+  readonly idle: IdleLeases;
 }
 
 /** A lease that is being given back. */
@@ -65,12 +57,8 @@ export interface PendingRecall {
 export const inodeLeasesMax = 32_768;
 /** Above the maximum so many leases go at once, because a release holds up later commands. */
 const trimmedCount = 2_048;
-/** So many leases go back together. */
-const batchCount = 1_024;
 
 export class Recalls {
-  readonly returns: EarlyReturns;
-  readonly sweeps: TreeSweeps;
   readonly #parts: GivingBack;
   readonly #state: RecallsState;
   readonly #splits: SlotSplits;
@@ -83,8 +71,6 @@ export class Recalls {
   constructor(parts: GivingBack, state: RecallsState) {
     this.#parts = parts;
     this.#state = state;
-    this.returns = new EarlyReturns({ ...parts, held: state.held, giveBack: (keys, mode) => this.giveBack(keys, mode) });
-    this.sweeps = new TreeSweeps({ ...parts, held: state.held });
     this.#splits = new SlotSplits({
       ...parts,
       held: state.held,
@@ -115,24 +101,23 @@ export class Recalls {
   recall(recall: Recall): void {
     const { key, mode, number, kind } = recall;
     const keptMode = mode === "read" ? mode : "none";
-    if (kind === "unused") return this.giveBack(this.#state.held.plainInodesIn(key), keptMode);
+    // Servers before 0.5.0 send this hint, and do not wait for an answer.
+    if (kind === "unused") return;
     const held = this.#state.held.get(key);
     if (held === undefined && this.#state.held.mayBeReleased(recall)) return;
     if (held === undefined || number > held.number) return void this.#early.set(key, [...(this.#early.get(key) ?? []), recall]);
-    if (kind !== "split" && this.#isInTurn(recall)) return;
+    if (kind === "split") return this.#mustGiveUp(key, mode) ? this.#splits.ask(key, mode) : undefined;
+    if (this.#isInTurn(recall)) return;
     const isNews = this.#isNews(key, keptMode);
-    // This release leaves last. So the reply that waits for it can bring the other leases along.
-    if (kind !== "split") this.#begin(key, mode, true);
-    this.returns.awaited(slotOfKey(key));
-    if (isNews) this.#anticipate(key, keptMode);
-    if (kind === "split" && this.#mustGiveUp(key, mode)) this.#splits.ask(key, mode);
+    this.#begin(key, mode, true);
+    if (isNews) this.#state.idle.recalled(key, keptMode);
   }
 
   /** A lease that mounts pass back and forth, or that is leaving, says nothing about the others. */
   #isNews(key: LeaseKey, mode: KeptMode): boolean {
-    const { held, history } = this.#state;
-    if (!held.isPlain(key) || this.#pending.has(key) || !this.#mustGiveUp(key, mode)) return false;
-    return !this.#parts.isOpen(key) && !(mode === "read" ? history.wasWanted(key) : history.isContested(key));
+    const { held, history, turns } = this.#state;
+    if (isSlotKey(key) || !held.isPlain(key) || this.#pending.has(key) || !this.#mustGiveUp(key, mode)) return false;
+    return !this.#parts.isOpen(key) && !(mode === "read" ? history.wasWanted(key) : turns.isContested(key));
   }
 
   #mustGiveUp(key: LeaseKey, mode: LeaseMode): boolean {
@@ -140,39 +125,26 @@ export class Recalls {
     return modeLeft(own, mode) !== own;
   }
 
-  #anticipate(key: LeaseKey, mode: KeptMode): void {
-    const ofTree = this.sweeps.recalled(key, mode);
-    if (ofTree.length > 0) this.#parts.sendHeldBack?.();
-    this.giveBack(ofTree, mode);
-    if (!isSlotKey(key)) this.returns.recalled(key, mode);
-  }
-
-  /** Gives leases back that nobody has asked for. What is open or pinned stays. */
-  giveBack(keys: readonly LeaseKey[], mode: KeptMode): void {
-    const { pins } = this.#state;
-    const openSlots = new Set(keys.some(isSlotKey) ? this.#parts.openInodes().map(slotOfKey) : []);
+  /**
+   * Gives leases on inodes and names back that nobody has asked for. What is open or pinned stays.
+   * The pages of a closed file go when it is opened again, so the kernel waits for no lock.
+   */
+  async giveBack(keys: readonly LeaseKey[], mode: KeptMode): Promise<void> {
+    const [{ isOpen, forgetClosed, releaseClosed }, { held, pins }] = [this.#parts, this.#state];
+    const release = (some: readonly LeaseKey[]): void => releaseClosed(some.map((key) => this.#reduce(key, mode, false)));
     const idle = keys.filter((key) => {
       if (!this.#mustGiveUp(key, mode) || this.#pending.has(key)) return false;
-      return !pins.overlap(key) && !this.#parts.isOpen(key) && !openSlots.has(key) && !this.#splits.isUnderWay(slotOfKey(key));
+      return !pins.overlap(key) && !isOpen(key) && !this.#splits.isUnderWay(slotOfKey(key));
     });
-    for (const some of slicesOf(idle, batchCount)) this.#giveBackIdle(some, mode);
-  }
-
-  /** The pages of a closed file go when it is opened again, so the kernel waits for no lock. */
-  #giveBackIdle(keys: readonly LeaseKey[], mode: KeptMode): void {
-    const { knownToKernel, forgetClosed, releaseClosed } = this.#parts;
-    const release = (some: readonly LeaseKey[]): void => releaseClosed(some.map((key) => this.#reduce(key, mode, false)));
-    const trusted = mode === "none" ? keys.filter((key) => this.#state.held.get(key)?.isTrusted) : [];
-    if (trusted.length === 0) return release(keys);
+    const trusted = mode === "none" ? idle.filter((key) => held.get(key)?.isTrusted) : [];
+    if (trusted.length === 0) return idle.length > 0 ? release(idle) : undefined;
     const recall = { ...this.#newRecall(mode, false), isUnderWay: true };
-    for (const key of keys) this.#pending.set(key, recall);
-    const finish = (): void => {
-      const left = keys.filter((key) => this.#pending.get(key) === recall);
-      release(left);
-      for (const key of left) this.#end(key);
-    };
-    const slots = trusted.filter(isSlotKey);
-    forgetClosed([...trusted.filter((key) => !isSlotKey(key)), ...(slots.length > 0 ? knownToKernel(slots) : [])]).then(finish, finish);
+    for (const key of idle) this.#pending.set(key, recall);
+    // As for a recall: it fails only if the kernel has gone.
+    await forgetClosed(trusted).catch(() => undefined);
+    const left = idle.filter((key) => this.#pending.get(key) === recall);
+    release(left);
+    for (const key of left) this.#end(key);
   }
 
   granted({ key, number }: GrantedLease): void {
@@ -218,7 +190,6 @@ export class Recalls {
   clear(): void {
     this.#early.clear();
     this.#splits.clear();
-    this.returns.clear();
     for (const key of [...this.#pending.keys()]) this.#end(key);
   }
 
@@ -233,14 +204,12 @@ export class Recalls {
   /** True: the recall comes again when the turn of this mount has ended. */
   #isInTurn(recall: Recall): boolean {
     const { held, turns } = this.#state;
-    const leftMs = turns.leftMs(recall.key);
-    if (leftMs === 0) return false;
-    this.#delayed.set(recall.key, recall);
-    this.#parts.clock.after(leftMs, () => {
+    const isDelayed = turns.delays(recall.key, () => {
       if (this.#delayed.get(recall.key) === recall) this.#delayed.delete(recall.key);
       if (held.get(recall.key)?.number === recall.number) this.recall(recall);
     });
-    return true;
+    if (isDelayed) this.#delayed.set(recall.key, recall);
+    return isDelayed;
   }
 
   #newRecall(mode: LeaseMode, isWanted: boolean): PendingRecall {
@@ -261,7 +230,10 @@ export class Recalls {
     if (recall === undefined || recall.isUnderWay || this.#state.pins.overlap(key)) return;
     recall.isUnderWay = true;
     if (this.#state.held.get(key)?.mode === "shared") recall.mode = "none";
-    if (recall.mode === "none" && recall.isWanted) this.#state.history.contest(key);
+    if (recall.mode === "none" && recall.isWanted) {
+      this.#state.history.taken(key);
+      this.#state.turns.contest(key, this.#state.held.get(key)?.isChanged === true);
+    }
     const release = (): void => {
       if (this.#pending.get(key) === recall) this.#release(key, recall.mode, recall.isWanted);
     };
@@ -271,10 +243,7 @@ export class Recalls {
 
   #finishSplit(slot: number, mode: LeaseMode, kept: readonly GrantedLease[]): void {
     const { history, turns } = this.#state;
-    for (const { key } of kept.filter((lease) => history.wasWanted(lease.key))) {
-      turns.begin(key);
-      turns.use(key);
-    }
+    for (const { key } of kept) if (history.wasWanted(key)) turns.begin(key);
     this.#release(slot, mode, false, kept);
     this.limitInodes();
   }
@@ -287,7 +256,7 @@ export class Recalls {
   /** Returns the release for the server. */
   #reduce(key: LeaseKey, mode: LeaseMode, isWanted: boolean): GrantedLease {
     const { held, history, turns } = this.#state;
-    if (mode === "none") history.released(key, isWanted ? held.get(key)?.isChanged === true : null);
+    if (mode === "none") history.released(key);
     else if (isWanted || !isSlotKey(key)) history.shared(key, isWanted);
     turns.end(key);
     this.#splits.released(key);

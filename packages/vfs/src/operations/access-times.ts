@@ -6,10 +6,10 @@ import type { LazyAtimes } from "../cache/lazy-atimes.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
+import { atimeUpdateOf, isAtimeDue, readTimeOf } from "../kernel/attributes.ts";
+import type { AtimeMode } from "../kernel/attributes.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { Awaitable } from "../vfs.ts";
-import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
-import type { AtimeMode } from "./attributes.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 import { DirectoryAtimes } from "./directory-atimes.ts";
 import type { DirectoryAtimesParts } from "./directory-atimes.ts";
 

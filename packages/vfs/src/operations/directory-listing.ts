@@ -8,19 +8,19 @@
  * A page leaves out the group of names that it may hold only a part of, because the cookie of a name depends on the next one.
  */
 import type { InodeNumber, Name } from "@cfs/core";
+import type { WalkAhead } from "@cfs/guesses";
 import type { Inode } from "@cfs/namespace";
 import type { CachedName } from "../cache/directory-names.ts";
 import type { FetchedPage, Fetcher } from "../cache/fetcher.ts";
 import { cookieOf, endBefore, placeAfter } from "../cache/listing-cookies.ts";
 import type { PartialState } from "../cache/partial-state.ts";
-import type { WalkAhead } from "../cache/walk-ahead.ts";
 import type { Attempts } from "../commands/attempts.ts";
-import { quickError } from "../commands/quick-error.ts";
-import type { ListedEntry } from "../remote.ts";
-import type { Awaitable, Caller, DirectoryEntry } from "../vfs.ts";
-import type { Entries } from "./entries.ts";
+import type { Entries } from "../kernel/entries.ts";
+import type { References } from "../kernel/references.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { ListedEntry } from "../ports/remote.ts";
+import type { Awaitable, Caller, DirectoryEntry } from "../ports/vfs.ts";
 import type { FileContent } from "./file-content.ts";
-import type { References } from "./references.ts";
 
 interface HeldPage {
   /** The page holds every entry whose cookie is above this … */
@@ -92,9 +92,9 @@ export class DirectoryListing {
     if (cookie === 0) {
       directory.held = null;
       directory.ahead = null;
+      this.#walk.listing(directory.ino);
     }
-    const coming = cookie === 0 ? this.#walk.listing(directory.ino) : undefined;
-    return coming === undefined ? this.#list(listing) : coming.then(() => this.#list(listing));
+    return this.#list(listing);
   }
 
   /**
@@ -102,7 +102,7 @@ export class DirectoryListing {
    * more than `countMax`, or do not stay in the cache.
    */
   async whole(ino: InodeNumber, countMax: number): Promise<LeasedEntry[] | null> {
-    await this.#walk.listing(ino);
+    this.#walk.listing(ino);
     const directory = await this.#attempts.run(() => this.#state.inode(ino));
     if (directory === null || directory.entryCount > countMax) return null;
     const known = await this.#attempts.run(() => this.#cachedEntries(ino));
@@ -110,7 +110,7 @@ export class DirectoryListing {
     for (let after = 0; after < Number.MAX_SAFE_INTEGER;) {
       const { page, upTo } = await this.#fetch(ino, after);
       if (!this.#fetcher.learnPage(ino, page)) return null;
-      this.#walk.learned(ino, page);
+      this.#walk.learned(ino, page.entries);
       after = upTo;
     }
     return this.#attempts.run(() => this.#cachedEntries(ino));
@@ -236,7 +236,7 @@ export class DirectoryListing {
     if (!this.#fetcher.mayTake(page.page.question, directory.ino)) return null;
     // Whoever lists a directory will use what is in it; the budgets of the cache decide how much of that stays.
     this.#fetcher.learnPage(directory.ino, page.page);
-    this.#walk.learned(directory.ino, page.page);
+    this.#walk.learned(directory.ino, page.page.entries);
     directory.held = page;
     if (!page.page.isEnd) {
       const next = this.#fetch(directory.ino, page.upTo);

@@ -11,40 +11,40 @@
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
 import type { Inode, Write } from "@cfs/namespace";
-import { markOf } from "../applier/ctime-marks.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { LazyAtimes } from "../cache/lazy-atimes.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import type { LatchedErrors } from "../commands/latched-errors.ts";
-import { quickError } from "../commands/quick-error.ts";
 import { newQuestion } from "../commands/space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import { pieceBytesMax } from "../commands/write-memory.ts";
 import type { WriteMemory } from "../commands/write-memory.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
-import { allPagesOf } from "../leases/kernel-pages.ts";
-import type { KernelPages, PageRequest, Pages } from "../leases/kernel-pages.ts";
-import { NotLeased } from "../leases/leases.ts";
+import { canWrite, openAppend, openNoAtime } from "../hand-over/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import type { LatchedErrors } from "../hand-over/latched-errors.ts";
+import { setAttributesOf } from "../kernel/attributes.ts";
+import { allPagesOf } from "../kernel/kernel-pages.ts";
+import type { KernelPages, PageRequest, Pages } from "../kernel/kernel-pages.ts";
+import { LatePages } from "../kernel/late-pages.ts";
+import type { LatePagesParts } from "../kernel/late-pages.ts";
+import { MappedWrites } from "../kernel/mapped-writes.ts";
+import type { OpenSizes } from "../kernel/open-sizes.ts";
+import { SplitAppends } from "../kernel/split-appends.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { Seals } from "../leases/seals.ts";
-import { SplitAppends } from "../leases/split-appends.ts";
-import { LatePages } from "../outages/late-pages.ts";
-import type { LatePagesParts } from "../outages/late-pages.ts";
+import { markOf } from "../ports/ctime-marks.ts";
+import { missRecord } from "../ports/miss.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { DataReader } from "../ports/remote.ts";
+import type { Awaitable, Caller, WriteOptions } from "../ports/vfs.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
-import type { DataReader } from "../remote.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
-import type { Awaitable, Caller, WriteOptions } from "../vfs.ts";
 import { AccessTimes } from "./access-times.ts";
 import type { AccessTimesOptions } from "./access-times.ts";
-import { setAttributesOf } from "./attributes.ts";
 import type { FileLocks } from "./file-locks.ts";
 import { FileReads, openInodeOf } from "./file-reads.ts";
-import { canWrite, openAppend, openNoAtime } from "./handles.ts";
-import type { FileHandle } from "./handles.ts";
-import { MappedWrites } from "./mapped-writes.ts";
-import type { OpenSizes } from "./open-sizes.ts";
+import type { Seals } from "./seals.ts";
 
 export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "ids" | "handOver"> {
   readonly clock: Clock;
@@ -160,7 +160,7 @@ export class FileContent {
     if (options.fromPageCache) return false;
     const appends = options.appends ?? (file.flags & openAppend) !== 0;
     if (options.callAppends === undefined) return appends;
-    const mayBeOld = this.#leases.wasContestedWithin(ino, Infinity) && this.#state.peekInode(ino)?.inode?.sizeBytes !== offsetBytes;
+    const mayBeOld = this.#leases.wasTaken(ino) && this.#state.peekInode(ino)?.inode?.sizeBytes !== offsetBytes;
     return mayBeOld || !this.#leases.mayChange(ino) ? options.callAppends() : appends;
   }
 
@@ -179,8 +179,7 @@ export class FileContent {
       this.mapped.mustBeStored(pages);
       // It has waited through an outage. A drop waits for it, so it may not ask for lost+found.
       if (this.latePages.conflicts(origin)) throw quickError("IO", `another mount has changed inode ${file.ino} during an outage`);
-      if (mayContinue && this.#leases.isLeaving(file.ino))
-        throw new NotLeased("write", { kind: "inode", ino: file.ino, withInline: false });
+      if (mayContinue && this.#leases.isLeaving(file.ino)) missRecord({ kind: "inode", ino: file.ino, withInline: false }, "write");
       isStaked = !appends && this.#staked.write(file, pages.offsetBytes, bytes, options, space);
       const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
       if (!isStaked) this.#writeAt(file, offsetBytes, bytes, options, space);
@@ -260,7 +259,6 @@ export class FileContent {
     if (offsetBytes + data.length > inode.sizeBytes) this.#sizes.grown(inode.ino);
     this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
     charge?.();
-    this.#leases.wrote(inode.ino, data.length);
   }
 
   /** Inside a step, for a write. Only bytes that are not allocated yet need credit. */

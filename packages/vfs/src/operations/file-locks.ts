@@ -9,12 +9,12 @@
 import { CfsError, lockEndMax } from "@cfs/core";
 import type { FileLock, InodeNumber } from "@cfs/core";
 import type { HandOver } from "../hand-over/hand-over.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
 import { keepHolder, keptHolders } from "../hand-over/kept-handles.ts";
 import type { Holder, LockOwner } from "../hand-over/kept-handles.ts";
 import type { Shelf } from "../hand-over/shelves.ts";
-import type { Remote } from "../remote.ts";
-import type { Awaitable, LockRange, VfsWait } from "../vfs.ts";
-import type { FileHandle } from "./handles.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { Awaitable, LockRange, VfsWait } from "../ports/vfs.ts";
 
 export type LockService = Pick<Remote, "lock" | "unlock" | "testLock">;
 export class FileLocks {

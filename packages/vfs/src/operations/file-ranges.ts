@@ -11,18 +11,18 @@ import type { Allocate, CopyRange, Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import { quickError } from "../commands/quick-error.ts";
 import { newQuestion } from "../commands/space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
-import type { Seals } from "../leases/seals.ts";
+import { canWrite, openAccessMask, openAppend, openWriteOnly } from "../hand-over/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import { setAttributesOf } from "../kernel/attributes.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { Awaitable, Caller, QuotaAdvance, ViewedRange } from "../ports/vfs.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
-import type { Remote } from "../remote.ts";
-import type { Awaitable, Caller, QuotaAdvance, ViewedRange } from "../vfs.ts";
-import { setAttributesOf } from "./attributes.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
-import { canWrite, openAccessMask, openAppend, openWriteOnly } from "./handles.ts";
-import type { FileHandle } from "./handles.ts";
+import type { Seals } from "./seals.ts";
 
 export interface FileRangesParts {
   readonly remote: Remote;

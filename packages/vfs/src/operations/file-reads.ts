@@ -3,25 +3,25 @@
  * kernel never sees bytes past the size.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
-import { NotCached } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import { cutResult, emptyResult, memoryResult } from "../cache/read-results.ts";
 import type { Attempts } from "../commands/attempts.ts";
-import { quickError } from "../commands/quick-error.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
-import { CutReads } from "../leases/cut-reads.ts";
-import type { KernelPages, PageRequest } from "../leases/kernel-pages.ts";
+import { openNoAtime } from "../hand-over/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import { CutReads } from "../kernel/cut-reads.ts";
+import type { KernelPages, PageRequest } from "../kernel/kernel-pages.ts";
+import type { LatePages } from "../kernel/late-pages.ts";
+import type { MappedWrites } from "../kernel/mapped-writes.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { LatePages } from "../outages/late-pages.ts";
-import type { DataReader, FileVersion } from "../remote.ts";
+import { recordMissIn } from "../ports/miss.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { DataReader, FileVersion } from "../ports/remote.ts";
+import type { Awaitable, ReadResult, VfsWait } from "../ports/vfs.ts";
 import type { StakedContent } from "../stakes/staked-content.ts";
-import type { Awaitable, ReadResult, VfsWait } from "../vfs.ts";
 import type { AccessTimes } from "./access-times.ts";
-import { openNoAtime } from "./handles.ts";
-import type { FileHandle } from "./handles.ts";
-import type { MappedWrites } from "./mapped-writes.ts";
 
 export interface FileReadsParts {
   readonly clock: Clock;
@@ -112,7 +112,7 @@ export class FileReads {
       try {
         return step();
       } catch (reason) {
-        this.#kernelPages.waits(request, reason instanceof NotCached);
+        this.#kernelPages.waits(request, recordMissIn(reason)?.mode === null);
         throw reason;
       }
     });

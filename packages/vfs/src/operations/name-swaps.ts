@@ -10,13 +10,13 @@ import { draftName } from "@cfs/core";
 import type { CfsError, InodeNumber, Name } from "@cfs/core";
 import { removeError } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import type { Durability } from "../commands/durability.ts";
-import type { LatchedErrors } from "../commands/latched-errors.ts";
-import { quickError } from "../commands/quick-error.ts";
-import type { Attributes, Awaitable, Caller, DurableScope } from "../vfs.ts";
-import { attributesOf, mountCaller } from "./attributes.ts";
+import type { LatchedErrors } from "../hand-over/latched-errors.ts";
+import { attributesOf, mountCaller } from "../kernel/attributes.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Attributes, Awaitable, Caller, DurableScope } from "../ports/vfs.ts";
 import type { Tree } from "./tree.ts";
 
 export const swapName: Name = draftName("s3", "swap");
@@ -81,7 +81,7 @@ export class NameSwaps {
     const { state, commands, tree } = this.#parts;
     // The rename must neither wait nor fail behind the link, so all that it reads is read here.
     const left = this.#parts.commands.changing(() => {
-      const directory = tree.inodeOf(parent);
+      const directory = tree.rightsOf(parent);
       const refusal = removeError(state, directory, current, caller) ?? removeError(state, directory, tree.inodeOf(ino), caller);
       if (refusal !== null) throw quickError(refusal, `replacing ${name} in directory ${parent}`);
       if (current.kind === "directory") throw quickError("IS_DIRECTORY", `${name} in directory ${parent}`);
@@ -109,7 +109,7 @@ export class NameSwaps {
 
   #named(parent: InodeNumber, name: Name): Inode | null {
     const { state, tree } = this.#parts;
-    tree.inodeOf(parent);
+    tree.rightsOf(parent);
     return state.dirent(parent, name) === null ? null : tree.find(parent, name, mountCaller);
   }
 }

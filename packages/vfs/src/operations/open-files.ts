@@ -11,28 +11,15 @@ import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import { UseReports } from "../cache/use-reports.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import type { Durability } from "../commands/durability.ts";
-import { LatchedErrors } from "../commands/latched-errors.ts";
-import { quickError } from "../commands/quick-error.ts";
 import { SpreadFiles } from "../commands/spread-files.ts";
+import { needsOf } from "../conflicts/parked-needs.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
-import { decodeHandle, encodeHandle } from "../hand-over/kept-handles.ts";
-import type { ShelfRecord } from "../hand-over/shelves.ts";
-import type { Leases } from "../leases/leases.ts";
-import type { Seals } from "../leases/seals.ts";
-import { needsOf } from "../outages/parked-needs.ts";
-import type { Remote } from "../remote.ts";
-import type { Awaitable, Caller, DurableScope, Entry, NewNode, OpenFile } from "../vfs.ts";
-import { setAttributesOf } from "./attributes.ts";
-import type { DirectoryHandle } from "./directory-listing.ts";
-import type { Entries } from "./entries.ts";
-import type { FileContent } from "./file-content.ts";
-import type { FileLocks } from "./file-locks.ts";
 import {
   canWrite,
   HandleTable,
@@ -44,9 +31,22 @@ import {
   openReadWrite,
   openTruncate,
   openWriteOnly,
-} from "./handles.ts";
-import type { FileHandle } from "./handles.ts";
-import type { References } from "./references.ts";
+} from "../hand-over/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import { decodeHandle, encodeHandle } from "../hand-over/kept-handles.ts";
+import { LatchedErrors } from "../hand-over/latched-errors.ts";
+import type { ShelfRecord } from "../hand-over/shelves.ts";
+import { setAttributesOf } from "../kernel/attributes.ts";
+import type { Entries } from "../kernel/entries.ts";
+import type { References } from "../kernel/references.ts";
+import type { Leases } from "../leases/leases.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { Awaitable, Caller, DurableScope, Entry, NewNode, OpenFile } from "../ports/vfs.ts";
+import type { DirectoryHandle } from "./directory-listing.ts";
+import type { FileContent } from "./file-content.ts";
+import type { FileLocks } from "./file-locks.ts";
+import type { Seals } from "./seals.ts";
 import type { Tree } from "./tree.ts";
 
 export interface OpenFilesParts {
@@ -116,7 +116,7 @@ export class OpenFiles {
     this.#spread = new SpreadFiles({
       remote: parts.remote,
       isShared: (directory) => parts.leases.isShared(directory) || parts.leases.isContested(directory),
-      wasSharedWithin: (directory, spanMs) => parts.leases.wasContestedWithin(directory, spanMs),
+      wasSharedWithin: (directory, spanMs) => parts.leases.isContested(directory, spanMs),
       parentOf: (ino) => parts.state.peekInode(ino)?.parent ?? 0,
     });
     this.#options = options;
@@ -223,7 +223,6 @@ export class OpenFiles {
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
-    this.#leases.closed(file.ino);
     return file;
   }
 

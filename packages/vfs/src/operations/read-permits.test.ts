@@ -1,8 +1,8 @@
 /** When somebody else may fill the page cache. */
 import { inodeNumber } from "@cfs/core";
 import { expect, test } from "vitest";
-import { Entries } from "./entries.ts";
-import type { FileHandle } from "./handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import { Entries } from "../kernel/entries.ts";
 import { ReadPermits } from "./read-permits.ts";
 import type { ReadPermitsParts } from "./read-permits.ts";
 

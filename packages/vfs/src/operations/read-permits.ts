@@ -9,13 +9,13 @@
 import type { InodeNumber } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
+import { openNoAtime } from "../hand-over/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import type { Entries } from "../kernel/entries.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { LoadMeter } from "../load-meter.ts";
-import type { FileVersion } from "../remote.ts";
-import type { Entries } from "./entries.ts";
+import type { FileVersion } from "../ports/remote.ts";
 import type { FileContent } from "./file-content.ts";
-import { openNoAtime } from "./handles.ts";
-import type { FileHandle } from "./handles.ts";
+import type { LoadMeter } from "./load-meter.ts";
 
 export interface ReadPermit {
   readonly handle: number;

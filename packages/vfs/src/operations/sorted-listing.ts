@@ -7,9 +7,9 @@
 import { inParallel, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { mayExecute, mayRead, sortKeyOf } from "@cfs/namespace";
-import type { FetchedSortedEntry, Remote, SortedQuery } from "../remote.ts";
-import type { Attributes, Caller, Vfs } from "../vfs.ts";
-import { attributesOf } from "./attributes.ts";
+import { attributesOf } from "../kernel/attributes.ts";
+import type { FetchedSortedEntry, Remote, SortedQuery } from "../ports/remote.ts";
+import type { Attributes, Caller, Vfs } from "../ports/vfs.ts";
 
 export interface SortedEntry {
   readonly name: Name;

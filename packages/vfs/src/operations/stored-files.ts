@@ -7,18 +7,21 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { live } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { Fetcher } from "../cache/fetcher.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { PartialState } from "../cache/partial-state.ts";
-import type { CachedVfsParts } from "../cached-vfs-parts.ts";
 import type { Attempts } from "../commands/attempts.ts";
-import type { Durability } from "../commands/durability.ts";
-import type { StoredFile } from "../content-cache.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { DataReader } from "../remote.ts";
-import type { Awaitable, ReadResult, VfsWait } from "../vfs.ts";
+import type { ContentCache, StoredFile } from "../ports/content-cache.ts";
+import type { DataReader, Remote } from "../ports/remote.ts";
+import type { Awaitable, ReadResult, VfsWait } from "../ports/vfs.ts";
 
-export interface StoredFilesParts extends Pick<CachedVfsParts, "remote" | "reader" | "cache" | "inherited"> {
+export interface StoredFilesParts {
+  readonly remote: Pick<Remote, "read" | "leaseLeftMs">;
+  readonly reader?: DataReader;
+  readonly cache?: ContentCache | undefined;
+  readonly inherited?: { readonly lastSeq: number } | undefined;
   readonly state: PartialState;
   readonly durability: Durability;
   readonly attempts: Attempts;

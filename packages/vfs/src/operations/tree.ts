@@ -24,28 +24,27 @@ import {
   nameBytesMax,
   nameError,
   nameGrowthBytes,
-  NotCached,
   xattrGrowthBytes,
 } from "@cfs/namespace";
 import type { Inode, Link, MakeNode, Rename, TrashId } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import type { Durability } from "../commands/durability.ts";
-import { quickError } from "../commands/quick-error.ts";
 import type { RootFiles } from "../commands/root-files.ts";
 import type { SpreadFiles } from "../commands/spread-files.ts";
-import { NotLeased } from "../leases/leases.ts";
-import type { Seals } from "../leases/seals.ts";
+import { setAttributesOf, withSetIdJudged } from "../kernel/attributes.ts";
+import { standInFor } from "../kernel/entries.ts";
+import type { Entries } from "../kernel/entries.ts";
+import type { References } from "../kernel/references.ts";
+import { missRecord, recordMissIn } from "../ports/miss.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { AttributeChange, Awaitable, Caller, Entry, NewNode, QuotaAdvance } from "../ports/vfs.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
-import type { Remote } from "../remote.ts";
-import type { AttributeChange, Awaitable, Caller, Entry, NewNode, QuotaAdvance } from "../vfs.ts";
-import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
-import { standInFor } from "./entries.ts";
-import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
-import type { References } from "./references.ts";
+import type { Seals } from "./seals.ts";
 
 export interface TreeParts {
   readonly state: PartialState;
@@ -113,9 +112,9 @@ export class Tree {
     if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", "its permissions do not allow that");
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller, isForKernel = false, dark?: Remote["dark"]): Awaitable<Entry> {
+  lookup(parent: InodeNumber, name: Name, caller: Caller, mayLag = false, dark?: Remote["dark"]): Awaitable<Entry> {
     return this.#attempts.run(() =>
-      dark?.isEmpty === false ? this.#lookUpBeside(dark, parent, name, caller) : this.#lookUp(parent, name, caller, isForKernel),
+      dark?.isEmpty === false ? this.#lookUpBeside(dark, parent, name, caller) : this.#lookUp(parent, name, caller, mayLag),
     );
   }
 
@@ -130,10 +129,11 @@ export class Tree {
     try {
       return this.#lookUp(parent, name, caller, true);
     } catch (reason) {
-      if (!(reason instanceof NotLeased) || !dark.has(reason.ino) || name === "..") throw reason;
-      if (this.#state.dirent(parent, name)?.kind !== "directory" || this.#references.lookupCount(reason.ino) > 0) throw reason;
-      this.#references.addLookup(reason.ino);
-      return standInFor(reason.ino);
+      const { ino, mode } = recordMissIn(reason) ?? { ino: parent, mode: null };
+      if (mode === null || !dark.has(ino) || name === "..") throw reason;
+      if (this.#state.dirent(parent, name)?.kind !== "directory" || this.#references.lookupCount(ino) > 0) throw reason;
+      this.#references.addLookup(ino);
+      return standInFor(ino);
     }
   }
 
@@ -163,7 +163,7 @@ export class Tree {
     if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
-    const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.child(parent, name, dirent);
+    const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.child(parent, dirent);
     // A file of another server comes without the hint, which places its copies (spread-files.ts).
     const cached = inode?.hasExtents === true ? this.#state.peekInode(inode.ino) : undefined;
     if (cached?.parent === 0) cached.parent = parent;
@@ -171,7 +171,7 @@ export class Tree {
     // The server refused a command that we had taken for done: what we know of this directory is
     // wrong.
     this.#state.voidInode(parent, this.#durability.lastSeq);
-    throw new NotCached({ kind: "inode", ino: parent, withInline: false });
+    missRecord({ kind: "inode", ino: parent, withInline: false });
   }
 
   getAttributes(ino: InodeNumber, isExact = true, isForRights?: () => boolean): Awaitable<Entry> {
@@ -184,7 +184,7 @@ export class Tree {
       if (inode.isAllocatedStale && asksLeft-- > 0) {
         // The first fetch may join an older one. A file that has changed again gets a guess.
         const seq = this.#state.peekInode(ino)?.seq;
-        if ((askedSeq ??= seq) === seq) throw new NotCached({ kind: "inode", ino, withInline: false });
+        if ((askedSeq ??= seq) === seq) missRecord({ kind: "inode", ino, withInline: false });
       }
       return this.#entries.of(inode);
     });

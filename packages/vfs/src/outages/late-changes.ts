@@ -8,11 +8,11 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Logger } from "@cfs/core";
+import type { Durability } from "../backlog/durability.ts";
 import type { Attempts } from "../commands/attempts.ts";
-import type { Durability } from "../commands/durability.ts";
-import type { References } from "../operations/references.ts";
-import type { LateChange, LateList } from "../remote.ts";
-import type { Conflicts } from "./conflicts.ts";
+import type { Conflicts } from "../conflicts/conflicts.ts";
+import type { References } from "../kernel/references.ts";
+import type { LateChange, LateList } from "../ports/remote.ts";
 import { LateRedo } from "./late-redo.ts";
 import type { LateRedoParts } from "./late-redo.ts";
 

@@ -25,14 +25,15 @@ import type {
   Unlink,
   Write,
 } from "@cfs/namespace";
+import type { Conflicts } from "../conflicts/conflicts.ts";
+import { LostFound } from "../conflicts/lost-found.ts";
+import type { LostFoundParts, Shelter } from "../conflicts/lost-found.ts";
 import type { FileContent } from "../operations/file-content.ts";
 import { isSwapName } from "../operations/name-swaps.ts";
-import type { LateChange } from "../remote.ts";
-import { hasSameContent, isAsSeen } from "./basis.ts";
-import type { SeenInode } from "./basis.ts";
-import type { Conflicts, Finding, Place } from "./conflicts.ts";
-import { LostFound } from "./lost-found.ts";
-import type { LostFoundParts, Shelter } from "./lost-found.ts";
+import { hasSameContent, isAsSeen } from "../ports/basis.ts";
+import type { SeenInode } from "../ports/basis.ts";
+import type { Finding, Place } from "../ports/finding.ts";
+import type { LateChange } from "../ports/remote.ts";
 
 export interface LateRedoParts extends LostFoundParts {
   readonly content: Pick<FileContent, "writeBytes" | "spill">;

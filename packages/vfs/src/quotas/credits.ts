@@ -9,8 +9,8 @@ import { CfsError, Periodic, RecentMap, Serial } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { accountName, noAmount } from "@cfs/namespace";
 import type { Account, Amount, CreditWish, QuotaNews } from "@cfs/namespace";
-import type { Durability } from "../commands/durability.ts";
-import type { QuotaRemote } from "./quota-remote.ts";
+import type { Durability } from "../backlog/durability.ts";
+import type { QuotaRemote } from "../ports/quota-remote.ts";
 
 export interface CreditsParts {
   readonly remote: QuotaRemote;

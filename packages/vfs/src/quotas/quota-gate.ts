@@ -9,12 +9,12 @@ import { BackOff, CfsError, pause, RecentMap } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { accountName, limitInForce } from "@cfs/namespace";
 import type { Account, Amount, Inode, Measure, QuotaNews, QuotaReport, TreePlace } from "@cfs/namespace";
-import { needsNone } from "../commands/durability.ts";
-import type { Durability } from "../commands/durability.ts";
-import { MustWait } from "../commands/must-wait.ts";
-import { quickError } from "../commands/quick-error.ts";
+import { needsNone } from "../backlog/durability.ts";
+import type { Durability } from "../backlog/durability.ts";
 import type { SpaceQuestion, WrittenRange } from "../commands/space-gate.ts";
-import type { FileSystemStatistics, QuotaAdvance } from "../vfs.ts";
+import { mustWait } from "../ports/miss.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { FileSystemStatistics, QuotaAdvance } from "../ports/vfs.ts";
 import { Credits } from "./credits.ts";
 import type { CreditsParts } from "./credits.ts";
 
@@ -80,7 +80,7 @@ export class QuotaGate {
   #placeOf(ino: InodeNumber): TreePlace {
     const place = this.#knownPlace(ino);
     if (place !== undefined) return place;
-    throw new MustWait(async () => void (await this.#fetchPlace(ino)));
+    mustWait(async () => void (await this.#fetchPlace(ino)));
   }
 
   async #fetchPlace(ino: InodeNumber): Promise<TreePlace> {
@@ -172,7 +172,7 @@ export class QuotaGate {
   /** `shrink` finds out whether less is needed. */
   #check(accounts: readonly Account[], need: Amount, shrink: (() => Promise<void>) | null = null): Charge {
     const credits = this.#credits.covering(accounts, need);
-    if (credits === null) throw new MustWait(() => this.#obtain(accounts, need, shrink));
+    if (credits === null) mustWait(() => this.#obtain(accounts, need, shrink));
     return credits.length === 0 ? null : () => this.#credits.spend(credits, need);
   }
 

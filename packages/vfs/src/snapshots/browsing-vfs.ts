@@ -7,12 +7,12 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { capabilityName, live } from "@cfs/namespace";
-import { andThen } from "../and-then.ts";
 import type { CachedVfs } from "../cached-vfs.ts";
-import { quickError } from "../commands/quick-error.ts";
-import type { StoredFile } from "../content-cache.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Created } from "../operations/open-files.ts";
+import { andThen } from "../ports/and-then.ts";
+import type { StoredFile } from "../ports/content-cache.ts";
+import { quickError } from "../ports/quick-error.ts";
 import type {
   AttributeChange,
   Awaitable,
@@ -22,13 +22,14 @@ import type {
   Entry,
   FileSystemStatistics,
   LockRange,
+  LookupUse,
   NewNode,
   OpenFile,
   ReadResult,
   Vfs,
   VfsWait,
   WriteOptions,
-} from "../vfs.ts";
+} from "../ports/vfs.ts";
 import { snapshotsName } from "./snapshot-files.ts";
 import type { SnapshotFiles } from "./snapshot-files.ts";
 import { refuseChange, snapshotHandleMin, SnapshotVfs } from "./snapshot-vfs.ts";
@@ -52,8 +53,8 @@ export class BrowsingVfs implements Vfs {
     this.#live.onInvalidate = listener;
   }
 
-  lookup(parent: InodeNumber, name: Name, caller: Caller, isLocking?: boolean): Awaitable<Entry> {
-    if (parent > 0) return name === snapshotsName ? this.#realOrFolder(parent, caller) : this.#live.lookup(parent, name, caller, isLocking);
+  lookup(parent: InodeNumber, name: Name, caller: Caller, use?: LookupUse): Awaitable<Entry> {
+    if (parent > 0) return name === snapshotsName ? this.#realOrFolder(parent, caller) : this.#live.lookup(parent, name, caller, use);
     const place = this.#past.nodes.placeOf(parent);
     return name === ".." && place.cut === live ? this.#live.lookup(place.ino, "." as Name, caller) : this.#past.lookup(place, name, caller);
   }

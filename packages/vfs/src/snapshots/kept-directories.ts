@@ -10,7 +10,7 @@ import { firstNotBefore } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { nameCookie } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { ListedEntry } from "../remote.ts";
+import type { ListedEntry } from "../ports/remote.ts";
 import { PackedPage } from "./packed-page.ts";
 import type { Page } from "./packed-page.ts";
 

@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter, firstNotBefore } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { readInode, readKind, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { ListedEntry } from "../remote.ts";
+import type { ListedEntry } from "../ports/remote.ts";
 
 export interface Page {
   /** It begins with the first entry behind this cookie. */

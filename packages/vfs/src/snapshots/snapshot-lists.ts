@@ -6,7 +6,7 @@
  */
 import { RecentMap } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import type { Awaitable } from "../vfs.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 import { isStale } from "./held-views.ts";
 import type { HeldViews } from "./held-views.ts";
 import type { NamedCut, SnapshotRemote } from "./snapshot-remote.ts";

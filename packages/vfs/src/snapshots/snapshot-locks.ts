@@ -4,9 +4,9 @@
  * A write lock of fcntl(2) needs a descriptor for writing, so those locks never conflict. Only
  * flock(2) can exclude, and its owner is the open file.
  */
-import { quickError } from "../commands/quick-error.ts";
 import type { Shelf } from "../hand-over/shelves.ts";
-import type { LockRange, VfsWait } from "../vfs.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { LockRange, VfsWait } from "../ports/vfs.ts";
 
 interface LockedFile {
   /** By handle. */

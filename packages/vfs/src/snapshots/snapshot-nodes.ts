@@ -9,8 +9,8 @@
  * Invariant: a number means the same place for as long as the kernel has a lookup of it.
  */
 import type { InodeNumber } from "@cfs/core";
-import { quickError } from "../commands/quick-error.ts";
 import type { Shelf } from "../hand-over/shelves.ts";
+import { quickError } from "../ports/quick-error.ts";
 import type { SnapshotPlace } from "./snapshot-files.ts";
 
 interface Block {

@@ -1,7 +1,7 @@
 /** The port through which the files of snapshots reach the servers. */
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Snapshot } from "@cfs/namespace";
-import type { Remote } from "../remote.ts";
+import type { Remote } from "../ports/remote.ts";
 
 export interface NamedCut extends Pick<Snapshot, "name" | "cut" | "timeMs"> {
   /** The directory that it shows: the same one, or the one that had the same path. */

@@ -7,12 +7,12 @@
  */
 import type { InodeNumber, Name } from "@cfs/core";
 import { isOwnXattr, live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
-import { andThen } from "../and-then.ts";
-import { quickError } from "../commands/quick-error.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
-import { hasPrivileges } from "../operations/attributes.ts";
-import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
-import type { Awaitable, Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
+import { HandleTable, openAccessMask, openExecute, openTruncate } from "../hand-over/handles.ts";
+import { hasPrivileges } from "../kernel/attributes.ts";
+import { andThen } from "../ports/and-then.ts";
+import { quickError } from "../ports/quick-error.ts";
+import type { Awaitable, Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../ports/vfs.ts";
 import { byTimeName } from "./names-by-time.ts";
 import type { SnapshotFile, SnapshotFiles, SnapshotPlace } from "./snapshot-files.ts";
 import { SnapshotLocks } from "./snapshot-locks.ts";

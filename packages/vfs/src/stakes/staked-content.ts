@@ -6,18 +6,18 @@
 import type { CfsError, InodeNumber } from "@cfs/core";
 import { fileSizeMax, touchShared } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
+import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
-import type { Durability } from "../commands/durability.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
-import type { FileHandle } from "../operations/handles.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import type { StakeQuestion, WrittenPages } from "../kernel/written-pages.ts";
+import type { Remote } from "../ports/remote.ts";
+import type { Awaitable, ReadResult, VfsWait, WriteOptions } from "../ports/vfs.ts";
 import type { QuotaGate } from "../quotas/quota-gate.ts";
-import type { Remote } from "../remote.ts";
-import type { Awaitable, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
-import type { StakeQuestion, Stakes } from "./stakes.ts";
-import type { WrittenPages } from "./written-pages.ts";
+import type { Stakes } from "./stakes.ts";
 
 export interface StakedContentParts {
   readonly stakes: Stakes;

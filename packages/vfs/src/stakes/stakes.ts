@@ -7,29 +7,22 @@
  * Invariant: no write uses a stake after its `unstake`, a claim of its shard, or the end of the
  * leases. A stake that has ended never comes back.
  */
-import { CfsError, OwnedRanges, RecentMap } from "@cfs/core";
+import { CfsError, OwnedRanges } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Recall } from "@cfs/core";
+import { FileShares, WriteAhead } from "@cfs/guesses";
 import { inlineBytesMax } from "@cfs/namespace";
 import type { Inode, StakeAnswer, StakeRequest } from "@cfs/namespace";
-import { MustWait } from "../commands/must-wait.ts";
+import type { FileHandle } from "../hand-over/handles.ts";
+import type { StakeQuestion } from "../kernel/written-pages.ts";
 import type { Leases } from "../leases/leases.ts";
-import type { FileHandle } from "../operations/handles.ts";
-import type { Remote } from "../remote.ts";
-import { WritePattern } from "./write-pattern.ts";
+import { mustWait } from "../ports/miss.ts";
+import type { Remote } from "../ports/remote.ts";
 
 export interface StakesParts {
   readonly remote: Pick<Remote, "askStake" | "sharesWork" | "leaseLeftMs">;
-  readonly leases: Pick<Leases, "isHeld" | "tenureOf" | "isContested" | "contest" | "endTurn">;
+  readonly leases: Pick<Leases, "isHeld" | "tenureOf" | "isContested" | "contest" | "hasTurn" | "endTurn">;
   readonly clock: Clock;
   readonly logger: Logger;
-}
-
-/** One for each write, over all its attempts. */
-export interface StakeQuestion {
-  /** The write needs the lease. */
-  isRefused?: boolean;
-  /** The kernel has dropped the pages that it has filled for the write. */
-  arePagesGone?: true;
 }
 
 interface Stake {
@@ -46,31 +39,20 @@ interface Stake {
   isEnding: boolean;
 }
 
-/** What outlasts a stake. These are only hints. */
-interface Habits {
-  restsUntilMs: number;
-  keepsTurnsUntilMs: number;
-}
-
-const habitsMax = 1_024;
-/** A mount that gives a turn up may need the lease again at once, for example to read. */
-const turnsKeptMs = 2_000;
-/** After so long without a write, reads ask the server whether a lease would serve them better. */
-const quietMs = 1_000;
-
 export class Stakes {
   readonly #parts: StakesParts;
   /** The server limits their number. */
   readonly #stakes: Map<InodeNumber, Stake> = new Map();
-  readonly #habits = new RecentMap<InodeNumber, Habits>(habitsMax);
+  readonly #shares: FileShares;
   /** Each program of a machine has its own stride. */
-  readonly #patterns: WeakMap<FileHandle, WritePattern> = new WeakMap();
+  readonly #patterns: WeakMap<FileHandle, WriteAhead> = new WeakMap();
   /** Open files that this mount has used without a lease, and so beside open writes. */
   readonly #uncollected: Set<InodeNumber> = new Set();
   #lastNumber = 0;
 
   constructor(parts: StakesParts) {
     this.#parts = parts;
+    this.#shares = new FileShares(parts.clock);
   }
 
   /** Null without a stake. The file is plain: no seals, no set-id bits, no capabilities. */
@@ -80,17 +62,12 @@ export class Stakes {
 
   /** Small files are better off in their inodes. */
   #mayAsk(ino: InodeNumber, endBytes: number): boolean {
-    const { remote, clock } = this.#parts;
     if (!this.#stakes.has(ino) && endBytes <= inlineBytesMax) return false;
-    return remote.sharesWork === true && clock.monotonicMs() >= (this.#habits.get(ino)?.restsUntilMs ?? 0);
+    return this.#parts.remote.sharesWork === true && this.#shares.mayShare(ino);
   }
 
-  #habitsOf(ino: InodeNumber): Habits {
-    return this.#habits.get(ino) ?? this.#habits.set(ino, { restsUntilMs: 0, keepsTurnsUntilMs: 0 });
-  }
-
-  #patternOf(file: FileHandle): WritePattern {
-    const pattern = this.#patterns.get(file) ?? new WritePattern();
+  #patternOf(file: FileHandle): WriteAhead {
+    const pattern = this.#patterns.get(file) ?? new WriteAhead();
     this.#patterns.set(file, pattern);
     return pattern;
   }
@@ -101,7 +78,7 @@ export class Stakes {
     const { ino } = file;
     if (leases.tenureOf(ino) !== undefined) {
       if (this.#uncollected.size > 0) this.#uncollected.delete(ino);
-      if (leases.isContested(ino) && this.#mayAsk(ino, offsetBytes + lengthBytes)) this.#giveTurnUp(ino);
+      if (leases.hasTurn(ino) && this.#mayAsk(ino, offsetBytes + lengthBytes) && this.#shares.givesTurnUp(ino)) leases.endTurn(ino);
       return null;
     }
     // A program that reads too would lose its cached pages, and then need the lease again.
@@ -109,15 +86,7 @@ export class Stakes {
     if (question.isRefused === true || !this.#mayAsk(ino, offsetBytes + lengthBytes)) return null;
     const stake = this.#stakes.get(ino);
     if (stake?.ranges.covers(stake, offsetBytes, offsetBytes + lengthBytes) === true) return stake.inode;
-    throw new MustWait(() => this.#widen(file, offsetBytes, lengthBytes, question), true);
-  }
-
-  /** The others need not wait for a turn of writes that a stake would serve too. */
-  #giveTurnUp(ino: InodeNumber): void {
-    const [habits, nowMs] = [this.#habitsOf(ino), this.#parts.clock.monotonicMs()];
-    if (nowMs < habits.keepsTurnsUntilMs) return;
-    habits.keepsTurnsUntilMs = nowMs + turnsKeptMs;
-    this.#parts.leases.endTurn(ino);
+    mustWait(() => this.#widen(file, offsetBytes, lengthBytes, question), true);
   }
 
   /** For a write that `cover` has allowed. Returns how many bytes will probably continue it. */
@@ -160,13 +129,10 @@ export class Stakes {
 
   /** After an error the call asks for the lease, and meets the error again if it lasts. */
   async #ask(request: StakeRequest): Promise<StakeAnswer> {
-    const { remote, clock, logger } = this.#parts;
+    const { remote, logger } = this.#parts;
     try {
       const answer = (await remote.askStake?.(request)) ?? { kind: "refused", restMs: 0 };
-      if (answer.kind === "refused" && answer.restMs > 0) {
-        const habits = this.#habitsOf(request.ino);
-        habits.restsUntilMs = habits.keepsTurnsUntilMs = clock.monotonicMs() + answer.restMs;
-      }
+      if (answer.kind === "refused" && answer.restMs > 0) this.#shares.rest(request.ino, answer.restMs);
       return answer;
     } catch (reason) {
       logger.debug("a request about a stake failed", { ino: request.ino, reason: CfsError.from(reason).message });
@@ -186,7 +152,7 @@ export class Stakes {
   async collect(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<boolean> {
     const [stake, endBytes] = [this.#stakes.get(ino), offsetBytes + lengthBytes];
     const isOwn = stake?.ranges.covers(stake, offsetBytes, endBytes) === true && endBytes <= (stake.inode?.sizeBytes ?? 0);
-    if (isOwn && this.#parts.clock.monotonicMs() < stake.wroteMs + quietMs) return true;
+    if (isOwn && this.#shares.isWriting(stake.wroteMs)) return true;
     const answer = await this.#ask({ kind: "collect", ino, offsetBytes, lengthBytes });
     if (answer.kind !== "granted") return false;
     this.#uncollected.add(ino);

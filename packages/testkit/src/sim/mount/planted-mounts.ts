@@ -218,7 +218,7 @@ function sharedLeaseSurvives(session: SessionClient): void {
   const fetch = session.fetchName.bind(session);
   session.fetchName = async (parent, ...rest) => {
     const answer = await fetch(parent, ...rest);
-    session.releaseLease({ key: parent, mode: "none", number: answer[0]?.leaseNumber ?? 0 }, []);
+    session.releaseLease({ key: parent, mode: "none", number: answer.leaseNumber }, []);
     return answer;
   };
 }

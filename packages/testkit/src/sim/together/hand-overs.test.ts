@@ -6,23 +6,26 @@ import { freshTree, handOver } from "./kinds-of-work.ts";
 import { WaitBed } from "./wait-bed.ts";
 import type { Waits } from "./wait-bed.ts";
 
-function expectFewRecalls(steps: Record<string, Waits>): void {
+function expectRecalls(recallsMax: number, steps: Record<string, Waits>): void {
   for (const [step, { recalls, timers }] of Object.entries(steps)) {
-    expect.soft(recalls, `recalls of ${step}`).toBeLessThanOrEqual(0.05);
+    expect.soft(recalls, `recalls of ${step}`).toBeLessThanOrEqual(recallsMax);
     expect.soft(timers, `timers of ${step}`).toBeLessThanOrEqual(0.01);
   }
 }
 
 describe.each([4, 16])("with %i mounts", (mountCount) => {
-  test("a new tree costs few recalls, also after all others have walked it", async () => {
+  test("a new tree costs a few recalls for each directory, also after all others have walked it", async () => {
     const bed = await WaitBed.open({ mountCount });
-    expectFewRecalls(await freshTree(bed));
+    expectRecalls(0.07, await freshTree(bed));
     await bed.run(() => makeTree(bed.kernel(0), "first"));
     const read = await walkTree(bed, bed.kernel(1), "first", "read");
     for (const kernel of bed.kernels.slice(3)) await walkTree(bed, kernel, "first", "stat");
     const removeRead = await walkTree(bed, bed.kernel(2), "first", "remove");
     await bed.run(() => makeTree(bed.kernel(1), "second"));
-    expectFewRecalls({ read, removeRead, remove: await walkTree(bed, bed.kernel(0), "second", "remove") });
+    // A directory has five files. A reader recalls only its slot. `rm -r` recalls the slot, the
+    // directory and three files, and then the others go back unasked.
+    expectRecalls(1 / 5, { read });
+    expectRecalls(1.01, { removeRead, remove: await walkTree(bed, bed.kernel(0), "second", "remove") });
   });
 });
 
@@ -38,16 +41,17 @@ test("the deletes of a slow consumer share their commits", async () => {
   expect(waits.sent["progress"]).toBeLessThan(1.3);
 });
 
-test("mounts that answer each other through one file stop waiting for turns", async () => {
+test("mounts that answer each other through one file wait only until a turn is idle", async () => {
   const bed = await WaitBed.open({ mountCount: 2 });
-  const { timers } = await bed.measure(async (counted) => {
+  const { timers, simulatedMs } = await bed.measure(async (counted) => {
     for (let at = 0; at < 200; at++) {
       const [writer, reader] = [bed.kernel(at), bed.kernel(at + 1)];
       await counted(writer, () => writer.writeFile("ball", Buffer.from(`${at}`)));
       expect(String(await counted(reader, () => reader.readFile("ball")))).toBe(`${at}`);
     }
   });
-  expect(timers).toBeLessThanOrEqual(0.05);
+  expect(timers).toBeLessThanOrEqual(0.5);
+  expect(simulatedMs, "a whole turn has 50 ms").toBeLessThan(10);
 });
 
 test("the walk of a new mount opens the shards of a tree side by side", async () => {

@@ -7,6 +7,7 @@ import { assert } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 
+import { makeTree, walkTree } from "./deep-trees.ts";
 import type { SimKernel } from "./sim-kernel.ts";
 import type { Counted, WaitBed, Waits } from "./wait-bed.ts";
 
@@ -125,6 +126,16 @@ export async function freshTree(bed: WaitBed, count = 400): Steps<"read" | "remo
   const top = await make();
   const [read, removeRead] = [await sweep(bed.kernel(1), top, false), await sweep(bed.kernel(2), top, true)];
   return { read, removeRead, remove: await sweep(bed.kernel(1), await make(), true) };
+}
+
+/** The same with many small directories, as in source code. */
+export async function deepTree(bed: WaitBed): Steps<"read" | "removeRead" | "remove"> {
+  const top = await prepare(bed);
+  await bed.run(() => makeTree(bed.kernel(0), `${top}/first`));
+  const read = await walkTree(bed, bed.kernel(1), `${top}/first`, "read");
+  const removeRead = await walkTree(bed, bed.kernel(2), `${top}/first`, "remove");
+  await bed.run(() => makeTree(bed.kernel(1), `${top}/second`));
+  return { read, removeRead, remove: await walkTree(bed, bed.kernel(0), `${top}/second`, "remove") };
 }
 
 /**

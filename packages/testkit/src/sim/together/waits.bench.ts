@@ -1,11 +1,21 @@
 /** `pnpm sim:waits`: prints what a call waits for in each kind of work. */
 import { parseArgs } from "node:util";
 
-import { acrossShards, checkpoint, freshTree, handOver, randomNames, sharedDirectory, sharedFile, syncedWrites } from "./kinds-of-work.ts";
+import {
+  acrossShards,
+  checkpoint,
+  deepTree,
+  freshTree,
+  handOver,
+  randomNames,
+  sharedDirectory,
+  sharedFile,
+  syncedWrites,
+} from "./kinds-of-work.ts";
 import { WaitBed } from "./wait-bed.ts";
 import type { Waits } from "./wait-bed.ts";
 
-const kinds = { sharedFile, sharedDirectory, randomNames, handOver, freshTree, acrossShards, syncedWrites, checkpoint };
+const kinds = { sharedFile, sharedDirectory, randomNames, handOver, freshTree, deepTree, acrossShards, syncedWrites, checkpoint };
 const columns = ["roundTrips", "recalls", "releases", "commits", "timers", "simulatedMs", "requests", "writtenBytes"] as const;
 const usage = `pnpm sim:waits [KIND…] [--mounts 4] [--servers 3] [--count CALLS] [--paths]\nkinds: ${Object.keys(kinds).join(" ")}`;
 

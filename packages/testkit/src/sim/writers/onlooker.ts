@@ -17,7 +17,7 @@ export async function lookOn(writer: Writer, probe: Probe): Promise<void> {
     let [ino, mode] = [rootInode, 0];
     for (const name of probe.path.split("/")) {
       session.checkLeases();
-      ({ ino, mode } = (await vfs.lookup(ino, name as Name, superuser, true)).attributes);
+      ({ ino, mode } = (await vfs.lookup(ino, name as Name, superuser, "path")).attributes);
       found.push(ino);
     }
     return { mode, read: (...range) => read(vfs, ino, ...range) };

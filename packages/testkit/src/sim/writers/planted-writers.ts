@@ -7,11 +7,14 @@ export const plantedWriterBugs: Readonly<Record<string, Partial<MountRules>>> = 
   kernelKeepsNames: { hiddenFromKernel: ["namesOf", "entry"] },
   /** It keeps attributes and pages. */
   kernelKeepsInodes: { hiddenFromKernel: ["attributes", "inode", "pages"] },
-  /** A mount takes each name that it has guessed for missing. */
-  guessedNamesAreMissing: { session: guessedNamesAreMissing },
+  /** A mount takes some names of a shared directory for missing. */
+  leasedNamesAreMissing: { session: leasedNamesAreMissing },
 };
 
-function guessedNamesAreMissing(session: SessionClient): void {
+function leasedNamesAreMissing(session: SessionClient): void {
   const fetch = session.fetchName.bind(session);
-  session.fetchName = async (...what) => (await fetch(...what)).map((answer, at) => (at === 0 ? answer : { ...answer, found: null }));
+  session.fetchName = async (...what) => {
+    const answer = await fetch(...what);
+    return answer.leaseNumber % 4 === 0 ? { ...answer, found: null } : answer;
+  };
 }
