@@ -62,6 +62,8 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
 
   test("a new worker does not trust the size of an open file", () => expectRight("pages.py", "killed", 1, here.workerPid));
 
+  test("nor that of a file which is being opened", () => expectRight("pages.py", "killed-in-open", 1, here.workerPid));
+
   test("a failed direct write keeps what the other mount has written", async () => {
     await mkdir(join(here.path, "failed"));
     await cluster.cfsMust(["admin", "quota", "set", join(here.path, "failed"), "--bytes", "8M"]);

@@ -186,7 +186,9 @@ export abstract class VfsAssembly {
   #listenToParts(seals: Seals, logger: Logger): void {
     this.references.onClosed = (ino) => this.remote.closed(ino);
     this.references.inherit();
-    // Another mount may have changed these since the kernel has heard of their sizes.
+    // Another mount may have changed these since the kernel has heard of their sizes. An open can
+    // be under way for each file that the kernel knows.
+    this.leases.inherit(this.references.counted());
     for (const { ino } of this.openFiles.files.all()) this.leases.contest(ino);
     this.stakes.inherit(this.entries.openForWriting);
     this.locks.onLost = (handle) => this.lockGuard.lose(handle);

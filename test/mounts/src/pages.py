@@ -333,7 +333,31 @@ def killed():
     expect("the log", content(f"{there}/log"), b"Abbbc")
 
 
+def killed_in_open():
+    """The same for a file whose open waits through the restart."""
+    worker = int(sys.argv[5])
+    os.mkdir(f"{here}/quiet")
+    put(f"{here}/quiet/log", b"a")
+    path = os.open(f"{here}/quiet/log", os.O_PATH)
+    os.fsync(directory := os.open(f"{here}/quiet", os.O_RDONLY))
+    os.close(directory)
+    os.fstat(path)
+    os.kill(worker, signal.SIGSTOP)
+
+    def overtake():
+        try:
+            with open(f"{there}/quiet/log", "ab") as other:
+                other.write(b"bbb")
+                other.flush()
+                os.fsync(other.fileno())
+        finally:
+            os.kill(worker, signal.SIGKILL)
+
+    run_all((lambda: os.write(os.open(f"/proc/self/fd/{path}", os.O_WRONLY | os.O_APPEND), b"c"),), (overtake,))
+    expect("the log", content(f"{there}/quiet/log"), b"abbbc")
+
+
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
-cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed}
+cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

@@ -92,7 +92,12 @@ export class References {
 
   /** The kernel knows the root without a lookup. */
   lookedUp(): readonly InodeNumber[] {
-    return [rootInode].concat(this.#lookups.keys() as InodeNumber[]);
+    return [rootInode].concat(this.counted());
+  }
+
+  /** The same without the root. */
+  counted(): readonly InodeNumber[] {
+    return this.#lookups.keys() as InodeNumber[];
   }
 
   /** It reads all that the kernel knows, so one call should name all slots. */

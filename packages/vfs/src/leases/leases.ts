@@ -185,6 +185,11 @@ export class Leases {
     this.#turns.contest(ino, this.#turns.isWriter(ino));
   }
 
+  /** The worker before has had leases on these, and has not given them back. */
+  inherit(inos: readonly InodeNumber[]): void {
+    for (const slot of new Set(inos.map((ino) => slotOfKey(ino)))) this.#history.taken(slot);
+  }
+
   hasTurn(ino: InodeNumber): boolean {
     return this.#turns.has(ino);
   }
