@@ -141,7 +141,7 @@ test.each([
   const [{ pages }, durability] = [new PageCache(), new Durability({ memoryBytesMax: 1 << 20 })];
   if (hasPages) pages.filled({ kind: "read", pages: allPagesOf(ino) });
   else durability.submit(1, 1, false, "payload", 0, ino);
-  const state = { inUse: () => [], dropUnleased: () => undefined };
+  const state = { inUse: () => [], peekInode: () => undefined, dropUnleased: () => undefined };
   const parts = { state, durability, kernelPages: pages, leases: { isHeld: () => false }, references: { isOpen: () => true } };
   const { release } = givingBack(() => parts as unknown as SlotForgettingParts);
   expect(() => release({ key: ino, mode: "none", number: 1 }, { kept: [], isAhead: true })).toThrow(message);
