@@ -69,7 +69,7 @@ describe.each(["directory", "cluster"])("in a %s", (kind) => {
       const second = await beginSession(after.rpc, "client");
       await lock(second, kept, true);
       await expect(lock(second, taken, true)).rejects.toThrow("RECLAIM_CONFLICT");
-      expect(gateway.log).toContain("the file has changed while the gateway was away");
+      await expect.poll(() => gateway.log).toContain("the file has changed while the gateway was away");
       await gateway.stop();
     },
   );

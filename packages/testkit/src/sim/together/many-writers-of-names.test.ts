@@ -16,9 +16,9 @@ function expectOneRoundTrip(step: string, { roundTrips, recalls, commits, timers
 test.each([4, 16])("%i mounts create, stat, read and unlink with one round trip", { timeout: 600_000 }, async (mountCount) => {
   const steps = await sharedDirectory(await WaitBed.open({ mountCount }), 400);
   for (const [step, waits] of Object.entries(steps)) expectOneRoundTrip(step, waits);
-  // In each step a mount fetches the pages of the directory at most once.
+  // In each step a mount fetches the directory at most once for records, and once for content.
   const pageCount = Math.ceil((400 * mountCount) / 256) + 1;
-  for (const { sent } of Object.values(steps)) expect(sent["directory"] ?? 0).toBeLessThanOrEqual(pageCount / 400);
+  for (const { sent } of Object.values(steps)) expect(sent["directory"] ?? 0).toBeLessThanOrEqual((2 * pageCount) / 400);
 });
 
 test.each([4, 16])("%i new mounts with only 100 random names each need one round trip for a call", async (mountCount) => {
