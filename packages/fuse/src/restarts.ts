@@ -40,6 +40,7 @@ export class Restarts {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** By thread. All threads outside of our process namespace count as thread 0. */
   readonly #staleMs: RecentMap<number, number> = new RecentMap(threadsMax);
+  readonly #staleSteps: RecentMap<number, number> = new RecentMap(threadsMax);
   readonly #restartedRenames: RecentMap<number, Omit<KnownName, "name">> = new RecentMap(threadsMax);
   /** By thread and inode: the names that the kernel does not cache, and those of restarts. */
   readonly #found: RecentMap<string, KnownName> = new RecentMap(namesMax);
@@ -60,6 +61,7 @@ export class Restarts {
   /** A request of the thread has failed with ESTALE. */
   failed(threadId: number): void {
     this.#staleMs.set(threadId, this.#clock.monotonicMs());
+    this.#staleSteps.set(threadId, this.nextStep());
   }
 
   /** No request shows the end of a stat(2), so later calls of the thread can count too. */
@@ -100,12 +102,16 @@ export class Restarts {
     const cachedStep = this.#cachedSteps[cellOf(directory)] as number;
     const callStep = Math.max(cachedStep, this.#checkSteps[cellOf(directory, threadId)] as number);
     const isSource = (known: KnownName): boolean => known.step > callStep && (known.directory !== directory || known.name !== name);
+    // A name can begin to expire between the checks of the two directories. One restart does no
+    // harm.
+    const staleStep = this.#staleSteps.get(threadId) ?? 0;
+    const mayBeSource = (known: KnownName): boolean => isSource(known) || (known.directory !== directory && known.step > staleStep);
     if (own !== undefined && isSource(own)) {
       // There is no second restart. But nothing was cached since the first, so this is surely a
       // rename. Without a target it reaches the Vfs, which goes by the names as they are then.
       const last = threadId === 0 ? undefined : this.#restartedRenames.get(threadId);
       if (last?.directory === directory && last.step > cachedStep && last.step < own.step) return "missing";
-    } else if (!expiring.some(isSource)) {
+    } else if (!expiring.some(mayBeSource)) {
       return "found";
     }
     this.#restartedRenames.set(threadId, { directory, step: this.nextStep() });
