@@ -21,12 +21,12 @@ const layersByPackage: Readonly<Record<string, readonly string[]>> = {
     "quotas",
     "conflicts",
     "kernel",
-    "stakes",
+    "ranges",
     "operations",
     "outages",
     "applier",
   ],
-  session: ["format", "writes", "leases", "stakes", "locks", "rates", "earlier", "client", "server"],
+  session: ["format", "writes", "leases", "locks", "rates", "earlier", "client", "server"],
 };
 
 interface Edge {

@@ -88,9 +88,9 @@ export interface Recall extends GrantedLease {
   /**
    * Only for slots. `split`: another mount wants one inode, so the mount may keep leases on single
    * inodes. `unused` is a hint of servers before 0.5.0, which mounts ignore.
-   * `stake` is for a file, and has the number of a stake (docs/internals/stakes.md).
+   * `range` is for a file, and has the number of a range lease (docs/internals/shared-files.md).
    */
-  readonly kind?: "split" | "unused" | "stake";
+  readonly kind?: "split" | "unused" | "range";
 }
 
 /** What a mount says beside the lease that it gives back. */

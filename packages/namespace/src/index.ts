@@ -172,7 +172,7 @@ export type { ListedRegion } from "./state/state-scans.ts";
 export { NotCached } from "./state/state.ts";
 export type { ApplyContext, ContentState, Missing, Outcome, State } from "./state/state.ts";
 export { fileSizeMax } from "./operations/truncate.ts";
-export type { Forecast, StakeAnswer, StakeRequest } from "./content/stake-requests.ts";
+export type { Forecast, RangeAnswer, RangeRequest } from "./content/range-requests.ts";
 export { fitsInline, needsSpill, touchShared } from "./operations/write.ts";
 export { capabilityName, hasXattrNamespace, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
 export type * from "./trust/access-key-records.ts";

@@ -232,7 +232,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   sync(handle: number, _dataOnly: boolean): Awaitable<void> {
     const file = this.openFiles.files.get(handle);
     this.load.counting?.onFile(file.caller, file.ino);
-    const synced = this.content.mapped.after(file.ino, () => this.staked.sync(file.ino, this.openFiles.sync(file)));
+    const synced = this.content.mapped.after(file.ino, () => this.ranged.sync(file.ino, this.openFiles.sync(file)));
     return andThen(synced, () => this.sizes.show(file.ino));
   }
 
@@ -244,9 +244,9 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   #release(handle: number): Awaitable<void> {
     const file = this.openFiles.release(handle);
     if (file === null) return undefined;
-    if (!this.entries.isOpenForWriting(file.ino)) this.stakes.giveBack(file.ino);
+    if (!this.entries.isOpenForWriting(file.ino)) this.rangeLeases.giveBack(file.ino);
     if (!this.references.isOpen(file.ino))
-      for (const part of [this.stakes, this.kernelPages, this.sizes, this.content.latePages]) part.closed(file.ino);
+      for (const part of [this.rangeLeases, this.kernelPages, this.sizes, this.content.latePages]) part.closed(file.ino);
     return this.locks.release(file);
   }
 
@@ -295,7 +295,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   mayHaveSetId(ino: InodeNumber): boolean {
-    const inode = this.state.peekInode(ino)?.inode ?? this.stakes.inodeOf(ino);
+    const inode = this.state.peekInode(ino)?.inode ?? this.rangeLeases.inodeOf(ino);
     return !inode || (inode.mode & (setUid | setGid)) !== 0;
   }
 
@@ -362,7 +362,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
     // The kernel asks before a write.
-    if (name === capabilityName && this.stakes.inodeOf(ino) !== null) return true;
+    if (name === capabilityName && this.rangeLeases.inodeOf(ino) !== null) return true;
     return !this.late.isPending && this.tree.lacksXattr(ino, name);
   }
 
@@ -402,7 +402,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   whenDurable(scope?: DurableScope): Awaitable<void> {
     const own = this.openFiles.whenDurable(scope);
-    return typeof scope === "number" ? this.staked.sync(scope, own) : own;
+    return typeof scope === "number" ? this.ranged.sync(scope, own) : own;
   }
 
   async syncAll(): Promise<void> {

@@ -15,14 +15,14 @@ import type { ReadPermits } from "./operations/read-permits.ts";
 import type { LateChanges } from "./outages/late-changes.ts";
 import type { Rejection, RemoteListener } from "./ports/remote.ts";
 import type { Invalidation } from "./ports/vfs.ts";
-import type { Stakes } from "./stakes/stakes.ts";
+import type { RangeLeases } from "./ranges/range-leases.ts";
 
 export interface SessionEventsParts {
   readonly forgetting: SlotForgettingParts;
   readonly attempts: Pick<Attempts, "wake">;
   readonly content: Pick<FileContent, "atimes">;
   readonly shares: Pick<DirectoryShares, "granted" | "recalled">;
-  readonly stakes: Stakes;
+  readonly rangeLeases: RangeLeases;
   readonly numbers: InodeNumbers;
   readonly locks: FileLocks;
   readonly errors: LatchedErrors;
@@ -45,7 +45,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
     },
     onClaimed: () => leases.voidAnswers(),
     onRecall: (lease) => {
-      if (lease.kind === "stake") return parts.stakes.recall(lease);
+      if (lease.kind === "range") return parts.rangeLeases.recall(lease);
       parts.content.atimes.directories.sendUnder(lease.key);
       parts.shares.recalled(lease, (recall) => leases.recall(recall));
     },
@@ -72,7 +72,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       parts.permits.taker?.revoke(file.ino);
     },
     claim: (within) => {
-      parts.stakes.clear(within);
+      parts.rangeLeases.clear(within);
       return { leases: leases.claim(within), openFiles: references.reported(leases) };
     },
     onProgress: (progress) => {
@@ -85,7 +85,10 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
   };
 }
 
-function rejected({ forgetting, stakes, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
+function rejected(
+  { forgetting, rangeLeases, errors, logger, invalidate }: SessionEventsParts,
+  { seq, errno, message, ino }: Rejection,
+): void {
   const { state, durability } = forgetting;
   logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, reason: message, ino });
   const error = CfsError.fromErrno(errno, message, { details: { seq, ino } });
@@ -96,7 +99,7 @@ function rejected({ forgetting, stakes, errors, logger, invalidate }: SessionEve
     state.voidAll(durability.lastSeq);
     return;
   }
-  stakes.giveBack(ino);
+  rangeLeases.giveBack(ino);
   errors.latch(ino, error);
   state.voidInode(ino, durability.lastSeq);
   invalidate({ kind: "inode", ino });
@@ -106,7 +109,10 @@ function rejected({ forgetting, stakes, errors, logger, invalidate }: SessionEve
  * Whatever was not durable never happened: errors for those who have files open, and nothing
  * cached is true any more.
  */
-function sessionLost({ forgetting, stakes, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts, message: string): void {
+function sessionLost(
+  { forgetting, rangeLeases, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts,
+  message: string,
+): void {
   const { state, durability, leases } = forgetting;
   const error = new CfsError("IO", `the session with the server has ended: ${message}`);
   logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
@@ -122,18 +128,18 @@ function sessionLost({ forgetting, stakes, errors, locks, numbers, late, conflic
   numbers.reset();
   state.orphans.clear();
   leases.clear();
-  stakes.clear();
+  rangeLeases.clear();
   state.voidAll(0);
   forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.
   late.abandon();
 }
 
 /** Others may change everything now. What was submitted waits until the server is back. */
-function endLeases({ forgetting, stakes, conflicts }: SessionEventsParts): void {
+function endLeases({ forgetting, rangeLeases, conflicts }: SessionEventsParts): void {
   const { state, durability, leases } = forgetting;
   conflicts.notePlaces(state.changedAfter(durability.durableSeq));
   leases.clear();
-  stakes.clear();
+  rangeLeases.clear();
   state.voidAll(durability.lastSeq);
   durability.unseenSeq = durability.lastSeq;
   forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.

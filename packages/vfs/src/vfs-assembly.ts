@@ -45,8 +45,8 @@ import type { Remote } from "./ports/remote.ts";
 import type { Invalidation } from "./ports/vfs.ts";
 import { QuotaGate } from "./quotas/quota-gate.ts";
 import { sessionEvents } from "./session-events.ts";
-import { StakedContent } from "./stakes/staked-content.ts";
-import { Stakes } from "./stakes/stakes.ts";
+import { RangedContent } from "./ranges/ranged-content.ts";
+import { RangeLeases } from "./ranges/range-leases.ts";
 import { withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 
@@ -85,8 +85,8 @@ export abstract class VfsAssembly {
   readonly leases: Leases;
   protected readonly kernelPages: KernelPages;
   protected readonly sizes: OpenSizes;
-  protected readonly stakes: Stakes;
-  protected readonly staked: StakedContent;
+  protected readonly rangeLeases: RangeLeases;
+  protected readonly ranged: RangedContent;
   protected readonly forgetting: SlotForgettingParts;
   protected readonly shares: DirectoryShares;
   protected readonly locks: FileLocks;
@@ -121,14 +121,14 @@ export abstract class VfsAssembly {
     const reader = (this.stored = new StoredFiles({ ...parts, state, durability, attempts, fetcher, leases }, options.cache.inodes * 0.9));
     const locks = (this.locks = new FileLocks(remote, handOver));
     const runs = new WriteRuns({ remote, attempts, commands, durability, pool });
-    const stakes = (this.stakes = new Stakes({ remote, leases, clock, logger }));
+    const rangeLeases = (this.rangeLeases = new RangeLeases({ remote, leases, clock, logger }));
     const { writtenPages, sizes, ...toKernel } = this.#kernelParts(parts, options, attempts);
     [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];
-    const writing = { stakes, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
-    const staked = (this.staked = new StakedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
+    const writing = { rangeLeases, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
+    const ranged = (this.ranged = new RangedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
     const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors, conflicts: () => this.conflicts };
     const content = new FileContent(
-      { ...parts, ...kernel, reader, state, commands, attempts, runs, staked, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, ...kernel, reader, state, commands, attempts, runs, ranged, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });
@@ -155,7 +155,7 @@ export abstract class VfsAssembly {
     const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>
       this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
-    const told = { shares: this.shares, forgetting, stakes, attempts, permits, content, numbers, locks, errors, late, conflicts };
+    const told = { shares: this.shares, forgetting, rangeLeases, attempts, permits, content, numbers, locks, errors, late, conflicts };
     remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load });
   }
 
@@ -177,7 +177,7 @@ export abstract class VfsAssembly {
     };
   }
 
-  /** Not where this mount writes too: its requests would end the stakes of all writers. */
+  /** Not where this mount writes too: its requests would end the range leases of all writers. */
   #followSizes(inos: readonly InodeNumber[]): void {
     const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.wasTaken(ino));
     for (const ino of this.openFiles.onlyRead(wanted)) this.sizes.raise(ino).catch(() => undefined); // It never rejects.
@@ -190,7 +190,7 @@ export abstract class VfsAssembly {
     // be under way for each file that the kernel knows.
     this.leases.inherit(this.references.counted());
     for (const { ino } of this.openFiles.files.all()) this.leases.contest(ino);
-    this.stakes.inherit(this.entries.openForWriting);
+    this.rangeLeases.inherit(this.entries.openForWriting);
     this.locks.onLost = (handle) => this.lockGuard.lose(handle);
     this.durability.onWait = () => this.remote.hurry();
     this.lazyAtimes.onDue = () => {

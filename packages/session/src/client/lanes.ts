@@ -101,8 +101,8 @@ export class Lanes {
 
   /** False while the request has to wait in the mount. */
   takes(request: Request): boolean {
-    // It would pass the claim, which then ends the new stake.
-    if (request.kind === "stake" && (this.of(request.ino)?.openClaims ?? 0) > 0) return false;
+    // It would pass the claim, which then ends the new range lease.
+    if (request.kind === "range" && (this.of(request.ino)?.openClaims ?? 0) > 0) return false;
     const place = request.kind === "snapshots" && this.dark.has(request.ino) ? request.ino : placeOf(request);
     return this.#claiming(place)?.shards.get(this.shardOf(place)) === "claimed" && !this.dark.has(place);
   }
@@ -341,7 +341,7 @@ function frameOf(message: ClientMessage): Frame {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
-  if (request.kind === "stake" || request.kind === "collect") return true;
+  if (request.kind === "range" || request.kind === "collect") return true;
   if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
   return (
     request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
@@ -349,6 +349,6 @@ export function isHeld(request: Request): boolean {
 }
 
 function orderOf(request: Request): Order {
-  if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash" || request.kind === "unstake") return "all";
+  if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash" || request.kind === "releaseRange") return "all";
   return request.kind === "names" || request.kind === "watch" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }

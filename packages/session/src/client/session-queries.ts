@@ -9,8 +9,8 @@ import type {
   NamedDirent,
   QuotaNews,
   QuotaReport,
-  StakeAnswer,
-  StakeRequest,
+  RangeAnswer,
+  RangeRequest,
   WatchEvent,
   WatchQuery,
 } from "@cfs/namespace";
@@ -43,7 +43,7 @@ import type {
   VfsWait,
 } from "@cfs/vfs";
 import { decodeSortedReply } from "../format/sorted-format.ts";
-import { decodeStakeAnswer } from "../format/stake-format.ts";
+import { decodeRangeAnswer } from "../format/range-format.ts";
 import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
@@ -89,8 +89,8 @@ export abstract class SessionQueries {
     for (const lease of leases) await this.ask({ kind: "lease", leases: [lease] });
   }
 
-  async askStake(request: StakeRequest): Promise<StakeAnswer> {
-    return decodeStakeAnswer((await this.ask(request)).body);
+  async askRange(request: RangeRequest): Promise<RangeAnswer> {
+    return decodeRangeAnswer((await this.ask(request)).body);
   }
 
   async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {

@@ -8,8 +8,8 @@
  *     file    | kind u8 | ino v |
  *
  * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write, 3 shared. Bit 3 marks an urgent request. Bits
- * 4 and 5 are the kind of a recall: 1 split, 2 unused, 3 stake. Version 12 uses the mode only.
- * Bit 7 marks a request that a shared lease may answer.
+ * 4 and 5 are the kind of a recall: 1 split, 2 unused, 3 range lease. Version 12 uses the mode
+ * only. Bit 7 marks a request that a shared lease may answer.
  *
  * With bit 7 of the action, begin and end are two varints each: the high 32 bits, and the low ones.
  * Version 12 sends one varint for each, and 2^53 - 1 is its end of any file.
@@ -47,7 +47,7 @@ const modeMask = 3;
 const inodeFlag = 4;
 const urgentFlag = 8;
 const mayShareFlag = 0x80;
-const recallKinds = [null, "split", "unused", "stake"] as const;
+const recallKinds = [null, "split", "unused", "range"] as const;
 const recallKindShift = 4;
 /** All slots, and more inodes than a mount keeps leases on. */
 const leasesMax = 2 * shardKeyCount;

@@ -2,7 +2,7 @@
 import { CfsError, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
 import { readCut } from "@cfs/namespace";
-import type { StakeRequest, WatchQuery } from "@cfs/namespace";
+import type { RangeRequest, WatchQuery } from "@cfs/namespace";
 import { readStore, writeStore } from "./allotment-format.ts";
 import type { AllotmentRequest } from "./allotment-format.ts";
 import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
@@ -17,7 +17,7 @@ import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
 import type { QuotaRequest } from "./quota-format.ts";
 import { readSortedRequest, writeSortedRequest } from "./sorted-format.ts";
 import type { SortedRequest } from "./sorted-format.ts";
-import { isStakeKind, isStakeRequest, readStakeRequest, writeStakeRequest } from "./stake-format.ts";
+import { isRangeKind, isRangeRequest, readRangeRequest, writeRangeRequest } from "./range-format.ts";
 import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
 import type { TrashQuery } from "./trash-format.ts";
 import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
@@ -42,7 +42,7 @@ export type Request =
   | FirstPagesRequest
   | QuotaRequest
   | SortedRequest
-  | StakeRequest
+  | RangeRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
   | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
@@ -101,9 +101,9 @@ const requestKinds = [
   "firstPages",
   "blockNames",
   "space",
-  "stake",
+  "range",
   "collect",
-  "unstake",
+  "releaseRange",
 ] as const;
 
 interface RecordFlags {
@@ -150,7 +150,7 @@ function readDirentRequest(reader: ByteReader): Request {
 
 export function encodeRequest(writer: ByteWriter, request: Request): void {
   writer.u8(requestKinds.indexOf(request.kind));
-  if (isStakeRequest(request)) return writeStakeRequest(writer, request);
+  if (isRangeRequest(request)) return writeRangeRequest(writer, request);
   switch (request.kind) {
     case "inode":
       writer.varint(request.ino).u8(flagsOf(request));
@@ -217,7 +217,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
   }
 }
 
-function readRangeRequest(reader: ByteReader, kind: "read" | "plan" | "promised"): Request {
+function readBytesRequest(reader: ByteReader, kind: "read" | "plan" | "promised"): Request {
   const range = { ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
   if (kind !== "plan" || reader.remaining === 0) return { kind, ...range };
   return { kind, ...range, stride: readPlanStride(reader, range.offsetBytes, range.lengthBytes) };
@@ -225,7 +225,7 @@ function readRangeRequest(reader: ByteReader, kind: "read" | "plan" | "promised"
 
 export function decodeRequest(reader: ByteReader, isInView = false): Request {
   const kind = requestKinds[reader.u8()];
-  if (isStakeKind(kind)) return readStakeRequest(reader, kind);
+  if (isRangeKind(kind)) return readRangeRequest(reader, kind);
   switch (kind) {
     case "inode":
       return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };
@@ -250,7 +250,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "read":
     case "plan":
     case "promised":
-      return readRangeRequest(reader, kind);
+      return readBytesRequest(reader, kind);
     case "seek":
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
     case "allot":

@@ -7,7 +7,7 @@ import { decodeServerMessage, encodeServerMessage } from "./server-format.ts";
 import type { ServerMessage } from "./server-format.ts";
 import { decodeClientMessage, encodeClientMessage } from "./session-format.ts";
 import type { ClientMessage, Request } from "./session-format.ts";
-import { decodeStakeAnswer } from "./stake-format.ts";
+import { decodeRangeAnswer } from "./range-format.ts";
 import { decodeSnapshotsReply, encodeSnapshotsReply } from "./view-format.ts";
 
 const ino = fc.integer({ min: 65_536, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<InodeNumber>;
@@ -35,7 +35,7 @@ const lock = fc
   })
   .map((drawn) => ({ ...drawn, end: drawn.begin > drawn.end ? drawn.begin : drawn.end }));
 const cut = fc.integer({ min: 1, max: 2 ** 32 - 1 });
-const staked = { ino, offsetBytes: fc.nat(), lengthBytes: fc.integer({ min: 1 }) };
+const ranged = { ino, offsetBytes: fc.nat(), lengthBytes: fc.integer({ min: 1 }) };
 const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   ino.map((key) => ({ kind: "lease", leases: [{ key, mode: "shared", number: 0, mayShare: true }] }) as const),
@@ -80,10 +80,10 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("names" as const), parent: ino, since: fc.record({ watch: count, position: count }) }),
   fc.record({ kind: fc.constant("read" as const), ino, offsetBytes: count, lengthBytes: count }),
   fc.record({ kind: fc.constant("seek" as const), ino, offsetBytes: count, whence: fc.integer({ min: 0, max: 255 }) }),
-  fc.record({ kind: fc.constant("stake" as const), ...staked, number: count, recordBytes: count, strideBytes: count, count }),
-  fc.record({ kind: fc.constant("plan" as const), ...staked, lengthBytes: fc.nat(9), stride: fc.constant({ strideBytes: 9, count: 64 }) }),
-  fc.record({ kind: fc.constant("collect" as const), ...staked }),
-  fc.record({ kind: fc.constant("unstake" as const), ino, number: count, writeCount: count }),
+  fc.record({ kind: fc.constant("range" as const), ...ranged, number: count, recordBytes: count, strideBytes: count, count }),
+  fc.record({ kind: fc.constant("plan" as const), ...ranged, lengthBytes: fc.nat(9), stride: fc.constant({ strideBytes: 9, count: 64 }) }),
+  fc.record({ kind: fc.constant("collect" as const), ...ranged }),
+  fc.record({ kind: fc.constant("releaseRange" as const), ino, number: count, writeCount: count }),
   fc.record({ kind: fc.constant("promised" as const), ino, offsetBytes: count, lengthBytes: count }),
   fc.record({ kind: fc.constantFrom("path" as const, "snapshots" as const), ino }),
   fc.record({ kind: fc.constant("space" as const), needBytes: fc.maxSafeNat() }),
@@ -198,7 +198,7 @@ test("random bytes are refused with CORRUPT and nothing else", () => {
       refuse(() => decodeServerMessage(bytes));
       refuse(() => decodeDirectoryReply(bytes));
       refuse(() => decodeSnapshotsReply(bytes));
-      refuse(() => decodeStakeAnswer(bytes));
+      refuse(() => decodeRangeAnswer(bytes));
     }),
     { numRuns: 5000 },
   );

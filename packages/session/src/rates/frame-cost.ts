@@ -50,7 +50,7 @@ export function costOf(message: ClientMessage, payloadBytes: number): FrameCost 
 /** The answer to a recall, a flush, the stop of a server, or a new epoch. */
 export function isAnswer(message: ClientMessage): boolean {
   if (message.type === "request")
-    return message.request.kind === "unstake" || (message.request.kind === "lock" && message.request.lock.action === "giveBack");
+    return message.request.kind === "releaseRange" || (message.request.kind === "lock" && message.request.lock.action === "giveBack");
   return message.type === "release" || message.type === "flushed" || message.type === "settled" || message.type === "claim";
 }
 

@@ -23,7 +23,7 @@ export interface PacedConnectionParts {
   readonly scheduler: RateScheduler;
   /** The keys of the rules that count for a mount, the widest first. */
   readonly keysOf: (identity: PeerIdentity | null, host: string) => readonly string[];
-  readonly sharing: Readonly<Record<"leases" | "stakes" | "delegations" | "locks", { isWaitedFor(clientId: ClientId): boolean }>>;
+  readonly sharing: Readonly<Record<"leases" | "rangeLeases" | "delegations" | "locks", { isWaitedFor(clientId: ClientId): boolean }>>;
   /** Calls `hurry` of this mount's connections on the other nodes. */
   readonly hurryElsewhere: (clientId: ClientId) => void;
   readonly onHello: (clientId: ClientId, connection: PacedConnection) => void;
@@ -159,8 +159,8 @@ export class PacedConnection implements Connection {
   }
 
   #isRecalled(clientId: ClientId): boolean {
-    const { leases, stakes, delegations } = this.#parts.sharing;
-    return leases.isWaitedFor(clientId) || stakes.isWaitedFor(clientId) || delegations.isWaitedFor(clientId);
+    const { leases, rangeLeases, delegations } = this.#parts.sharing;
+    return leases.isWaitedFor(clientId) || rangeLeases.isWaitedFor(clientId) || delegations.isWaitedFor(clientId);
   }
 
   #greet({ clientId, version, host, isReturning }: ClientMessage & { readonly type: "hello" }): void {

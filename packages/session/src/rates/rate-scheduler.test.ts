@@ -88,7 +88,7 @@ function limitedMount() {
   const [sent, taken]: [ServerMessage[], string[]] = [[], []];
   const inner = { identity: null, send: ({ head }: Frame) => sent.push(decodeServerMessage(head)) } as unknown as Connection;
   const waits = { isWaitedFor: () => true };
-  const sharing = { leases: waits, stakes: waits, delegations: waits, locks: waits };
+  const sharing = { leases: waits, rangeLeases: waits, delegations: waits, locks: waits };
   const hooks = { hurryElsewhere: vi.fn<() => void>(), onHello: nothing, onEnded: nothing, pool: { release: nothing } };
   const paced = new PacedConnection({ scheduler, clock, sharing, keysOf: () => ["a"], ...hooks }, inner);
   paced.onFrames = (frames) => taken.push(...frames.map(({ head }) => decodeClientMessage(head).type));

@@ -50,7 +50,7 @@ const requestsWith = (ino: InodeNumber): Request[] => [
   { kind: "sorted", parent: ino, from: "", limit: 1, xattrName: "user.x" },
   { kind: "read", ino, ...range },
   { kind: "plan", ino, ...range },
-  { kind: "stake", ino, ...range, number: 1, recordBytes: 0, strideBytes: 0, count: 0 },
+  { kind: "range", ino, ...range, number: 1, recordBytes: 0, strideBytes: 0, count: 0 },
   { kind: "collect", ino, ...range },
   { kind: "allot", ino, lengthBytes: 1 },
   { kind: "store", ino, token: "" },

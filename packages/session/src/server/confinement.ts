@@ -125,7 +125,7 @@ export class Confinement {
       case "read":
       case "seek":
       case "promised":
-      case "stake":
+      case "range":
       case "collect":
       case "place":
       case "allot":
@@ -143,7 +143,7 @@ export class Confinement {
       case "statistics":
         return { ...request, within: this.#parts.root };
       case "space":
-      case "unstake":
+      case "releaseRange":
       case "lease":
       case "grant":
         // A lease opens no inode, and counts only for those of the tenant (leases/reach.ts).

@@ -39,18 +39,18 @@ function claims(key: LeaseKey, mode: HeldMode): (sharing: Sharing) => void {
   return ({ leases }) => leases.claim(other, [{ key, mode }], ignore);
 }
 
-function stake({ stakes }: Sharing, session: ClientId, offsetBytes: number): void {
-  const request = { kind: "stake", ino, number: 1, offsetBytes, lengthBytes: 10, recordBytes: 0, strideBytes: 0, count: 0 } as const;
-  stakes.ask({ session, request, look: () => ({ kind: "file" }) as Inode, answer: ignore });
+function rangeLease({ rangeLeases }: Sharing, session: ClientId, offsetBytes: number): void {
+  const request = { kind: "range", ino, number: 1, offsetBytes, lengthBytes: 10, recordBytes: 0, strideBytes: 0, count: 0 } as const;
+  rangeLeases.ask({ session, request, look: () => ({ kind: "file" }) as Inode, answer: ignore });
 }
 
 /** Another session asks for bytes that begin at `offsetBytes`, while one has the first ten. */
-function stakeStory(offsetBytes: number): Story["begin"] {
+function rangeStory(offsetBytes: number): Story["begin"] {
   return async (sharing) => {
-    // A file gets stakes only when two sessions want them.
-    for (const session of [other, one]) stake(sharing, session, 0);
+    // A file gets range leases only when two sessions want them.
+    for (const session of [other, one]) rangeLease(sharing, session, 0);
     await Promise.resolve();
-    return () => stake(sharing, other, offsetBytes);
+    return () => rangeLease(sharing, other, offsetBytes);
   };
 }
 
@@ -75,13 +75,13 @@ const stories: Record<string, Story> = {
   "a reader beside a shared lease": leaseStory([ino, "shared"], ({ leases }) => leases.tryTake(other, ino, "read")),
   "a claim of an inode beside the writer of its slot": leaseStory([slot, "write"], claims(ino, "read")),
   "a claim of a slot beside the writer of one inode": leaseStory([ino, "write"], claims(slot, "read")),
-  "bytes of another stake": {
-    begin: stakeStory(9),
+  "bytes of another range lease": {
+    begin: rangeStory(9),
     plant: () => vi.spyOn(OwnedRanges.prototype, "ownersIn").mockReturnValue([]),
-    claim: "granted bytes lie in no other stake",
+    claim: "granted bytes lie in no other range lease",
   },
   "bytes after the stand-in has lost its lease": {
-    begin: stakeStory(10),
+    begin: rangeStory(10),
     plant: ({ leases }) => leases.drop(`writers of ${ino}` as ClientId),
     claim: "only while their stand-in has the lease",
   },

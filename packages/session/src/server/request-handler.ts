@@ -4,7 +4,7 @@
  */
 import { CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease, WantedLease } from "@cfs/core";
-import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
+import { cacheName, listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
@@ -17,7 +17,7 @@ import {
   encodeNumbersReply,
   encodeXattrReply,
 } from "../format/reply-format.ts";
-import type { Inode, KvState, NamedDirent, Usage } from "@cfs/namespace";
+import type { Inode, KvState, NamedDirent } from "@cfs/namespace";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import { encodeTrashPage } from "../format/trash-format.ts";
@@ -30,6 +30,7 @@ import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
 import { NameAnswers } from "./name-answers.ts";
+import { labelOf } from "../earlier/request-labels.ts";
 import { NewNames } from "../earlier/new-names.ts";
 import type {
   FilePlanner,
@@ -52,9 +53,8 @@ import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 import { SortedPages } from "./sorted-pages.ts";
-import { answerStake } from "./stake-requests.ts";
-import { statisticsNumbers } from "./statistics-numbers.ts";
-import { tenantStatistics } from "./tenant-figures.ts";
+import { answerRange } from "./range-requests.ts";
+import { answerAboutSpace } from "./space-requests.ts";
 import { answerInView } from "./view-requests.ts";
 
 /** A page of the longest names with inline data stays below 1 MiB. */
@@ -131,7 +131,7 @@ export class RequestHandler {
    * else, where it can.
    */
   answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
-    this.#parts.figures.countOperation(request.kind);
+    this.#parts.figures.countOperation(labelOf(request));
     try {
       return this.#answer(request, clientId, send);
     } catch (reason) {
@@ -149,13 +149,12 @@ export class RequestHandler {
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
     if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
-    if (request.kind === "stake" || request.kind === "collect") return true;
+    if (request.kind === "range" || request.kind === "collect") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
 
   #answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
-    const { space } = this.#parts;
     switch (request.kind) {
       case "inode":
         return this.#leased(request, clientId, send, () =>
@@ -199,11 +198,8 @@ export class RequestHandler {
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
       case "space":
-        later(this.#awaitSpace(request.needBytes), send);
-        break;
       case "statistics":
-        if (space.isVague || this.#isSpread || request.within !== undefined) later(this.#statistics(request), send);
-        else sendNumbers(send, this.#statisticsNumbers());
+        answerAboutSpace(this.#parts, request, send);
         break;
       case "grant":
         return withWait((wait) => {
@@ -212,10 +208,10 @@ export class RequestHandler {
         });
       case "lease":
         return this.#take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
-      case "stake":
+      case "range":
       case "collect":
-      case "unstake":
-        return answerStake(this.#parts, request, clientId, send);
+      case "releaseRange":
+        return answerRange(this.#parts, request, clientId, send);
       case "lock":
         return answerLock(this.#parts, request.lock, clientId, send);
       default:
@@ -271,10 +267,6 @@ export class RequestHandler {
   async #trash({ query }: Request & { kind: "trash" }): Promise<ReplyBody> {
     if (this.#parts.trash === undefined) throw new CfsError("NOT_SUPPORTED", "this server has no trash");
     return { errno: 0, body: encodeTrashPage(await this.#parts.trash.answer(query)) };
-  }
-
-  get #isSpread(): boolean {
-    return (this.#parts.others?.map.others.length ?? 0) > 0;
   }
 
   #stateOf(ino: InodeNumber): KvState {
@@ -440,25 +432,6 @@ export class RequestHandler {
     if (!found) return { errno: 0, body: nothing };
     const isGiven = only === undefined ? found.isPublic || isRestricted !== true : found.path === shownName(only);
     return { errno: 0, body: isGiven ? Buffer.from(found.path) : nothing };
-  }
-
-  async #awaitSpace(needBytes: number): Promise<ReplyBody> {
-    return { errno: 0, body: encodeNumbersReply([Number((await this.#parts.space.awaitSpace?.(needBytes)) ?? false)]) };
-  }
-
-  async #statistics({ within }: Request & { kind: "statistics" }): Promise<ReplyBody> {
-    const { others, quotas, space } = this.#parts;
-    if (within !== undefined) {
-      const [own = noAmount] = await Promise.all([quotas?.usageOf(within), space.refresh()]);
-      return { errno: 0, body: encodeNumbersReply(tenantStatistics(own, space)) };
-    }
-    const [usages] = await Promise.all([others?.usages(), space.refresh()]);
-    return { errno: 0, body: encodeNumbersReply(this.#statisticsNumbers(usages)) };
-  }
-
-  #statisticsNumbers(elsewhere: readonly Usage[] = []): number[] {
-    const { shards, space } = this.#parts;
-    return statisticsNumbers([...elsewhere, ...shards.list.flatMap((log) => log?.state.usage() ?? [])], space);
   }
 
   #read({ ino, offsetBytes, lengthBytes }: Request & { kind: "read" }, send: SendReply, cut?: number): void {

@@ -132,7 +132,7 @@ export class SessionTable {
       isConnected: link !== null,
       isSuspended,
       sinceMs,
-      leases: this.#parts.sharing.leases.countOf(clientId) + this.#parts.sharing.stakes.countOf(clientId),
+      leases: this.#parts.sharing.leases.countOf(clientId) + this.#parts.sharing.rangeLeases.countOf(clientId),
       cache: link?.load.cache ?? null,
     }));
   }

@@ -19,7 +19,7 @@ import type { SharingWait } from "../locks/lock-waits.ts";
 import { Reservations } from "../locks/reserved-locks.ts";
 import { SuspendedLocks } from "../locks/suspended-locks.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
-import { isStandIn, StakeTable } from "../stakes/stake-table.ts";
+import { isStandIn, RangeTable } from "../leases/range-table.ts";
 import { lockOf, plainLock } from "./holdings.ts";
 import type { Holdings } from "./holdings.ts";
 
@@ -30,7 +30,7 @@ const freshShare = 1 / 16;
 
 export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
-  readonly stakes: StakeTable = new StakeTable(this.leases);
+  readonly rangeLeases: RangeTable = new RangeTable(this.leases);
   readonly locks: LockTable = new LockTable();
   readonly delegations: Delegations = new Delegations();
   readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations, (client, ino) => this.hears(client, ino));
@@ -62,9 +62,9 @@ export class Sharing {
     this.locks.delegateOf = (file) => this.delegations.holderOf(file);
   }
 
-  /** `send` brings the recall of a lease or a stake to its mount. */
+  /** `send` brings the recall of a lease or a range lease to its mount. */
   recallBy(send: LeaseTable["onRecall"]): void {
-    this.leases.onRecall = (client, recall) => (isStandIn(client) ? this.stakes.recallStandIn(client, recall) : send(client, recall));
+    this.leases.onRecall = (client, recall) => (isStandIn(client) ? this.rangeLeases.recallStandIn(client, recall) : send(client, recall));
   }
 
   shardOf(key: LeaseKey): number {
@@ -129,7 +129,8 @@ export class Sharing {
       else at(held.lease.key).leases.push(held);
     }
     for (const lock of this.locks.extract(within)) at(lock.ino).locks.push(plainLock(lock));
-    for (const { session, ino } of [...this.delegations.extract(within), ...this.stakes.extract(within)]) at(ino).unknown.push(session);
+    for (const { session, ino } of [...this.delegations.extract(within), ...this.rangeLeases.extract(within)])
+      at(ino).unknown.push(session);
     for (const [ino, clients] of this.#openFiles)
       if (within(ino) && this.#openFiles.delete(ino)) for (const session of clients) at(ino).openFiles.push({ session, ino });
     return all;
@@ -138,7 +139,7 @@ export class Sharing {
   /** Who must be in touch with which shard: others wait for it there, or it has a lock there. */
   *needed(): Generator<readonly [client: ClientId, shard: number]> {
     for (const [shard, { expected }] of this.#graces) for (const client of expected) yield [client, shard];
-    for (const { holders, key } of this.stakes.waits()) for (const client of holders) yield [client, this.shardOf(key)];
+    for (const { holders, key } of this.rangeLeases.waits()) for (const client of holders) yield [client, this.shardOf(key)];
     const locks = [...this.locks.held()].map(({ owner, ino }) => ({ session: owner.session, ino }));
     for (const { session, ino } of [...locks, ...this.delegations.all])
       if (!this.suspendedLocks.isAway(session)) yield [session, this.shardOf(ino)];
@@ -175,7 +176,7 @@ export class Sharing {
       else this.redone(client, shards);
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks), within);
-    this.stakes.drop(client, within);
+    this.rangeLeases.drop(client, within);
     this.#settled(client, shards);
     this.needReview(shards);
   }
@@ -201,7 +202,7 @@ export class Sharing {
    */
   suspend(client: ClientId, takenLocks: TakenLocks): void {
     this.leases.drop(client);
-    this.stakes.drop(client);
+    this.rangeLeases.drop(client);
     const unclaimed = [...this.#graces].flatMap(([shard, { expected }]) => (expected.has(client) ? shard : []));
     this.suspendedLocks.suspend(client, unclaimed, takenLocks);
     this.#settled(client);
@@ -348,7 +349,7 @@ export class Sharing {
 
   /** Requests that wait. The oldest `countMax` are among them. */
   waits(nowMs: number, countMax: number): SharingWait[] {
-    const forLeases = this.stakes.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
+    const forLeases = this.rangeLeases.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
       return {
         waiter,
         holders,
@@ -363,13 +364,13 @@ export class Sharing {
 
   /** Somebody waits for something that the session has. */
   isWaitedFor(client: ClientId): boolean {
-    return [this.leases, this.stakes, this.locks, this.delegations].some((table) => table.isWaitedFor(client));
+    return [this.leases, this.rangeLeases, this.locks, this.delegations].some((table) => table.isWaitedFor(client));
   }
 
   /** The session has ended, or never came back. */
   drop(client: ClientId): void {
     this.leases.drop(client);
-    this.stakes.drop(client);
+    this.rangeLeases.drop(client);
     this.locks.drop(client);
     this.delegations.drop(client);
     this.suspendedLocks.drop(client);

@@ -83,7 +83,8 @@ export class WriteGroup<Write extends NumberedWrite> {
   add(write: Write, lengthBytes: number): void {
     assert(!this.#isSealed, "a write joins only a group whose segment is not being stored");
     const { command } = write;
-    // A writer under a stake leaves its last group open, so that group must fit a small window.
+    // A writer under a range lease leaves its last group open, so that group must fit a small
+    // window.
     const mayStream = lengthBytes >= groupThresholds.writeBytesMin && command.isShared !== true;
     const isInRow = mayStream && (this.writes.length === 0 || this.#isContinuedBy(command));
     this.#end = isInRow ? { ino: command.ino, offsetBytes: command.offsetBytes + lengthBytes } : null;

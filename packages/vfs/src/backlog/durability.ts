@@ -26,14 +26,17 @@ const commandWireBytes = 128;
 /** Chains can break up. With this weight, the smallest send window has 128 of their commands. */
 const chainedWindowBytes = 2048;
 
-/** Writes under stakes leave in groups of up to so many bytes, and each becomes durable at once. */
+/**
+ * Writes under range leases leave in groups of up to so many bytes, and each becomes durable at
+ * once.
+ */
 const groupBytes = 2 << 20;
-/** Smaller writes join no group without a stake. */
+/** Smaller writes join no group without a range lease. */
 const groupedBytesMin = 64 << 10;
 /** Beyond this, a mount has full segments of a stream on their way. */
 const streamingBytes = 32 << 20;
 /** Smaller groups pass the log. That would slow the servers, and shrink the window again. */
-const stakedWindowBytesMin = 1 << 20;
+const rangedWindowBytesMin = 1 << 20;
 
 /** What slows a command: a payload, several shards (also in a chain), or extents to free. */
 export type Burden = "none" | "payload" | "crossing" | "chained" | "freeing";
@@ -63,8 +66,8 @@ interface Submitted {
   readonly memoryBytes: number;
   spaceBytes: number;
   readonly burden: Burden;
-  /** The file of a write under a stake; else 0. */
-  readonly stakedIno: number;
+  /** The file of a write under a range lease; else 0. */
+  readonly rangedIno: number;
   /** The file of a write under a lease; else 0. */
   readonly leasedIno: number;
 }
@@ -96,8 +99,8 @@ export class Durability {
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
-  /** Of the last commands in a row that write one file under stakes. */
-  #stakedBytes = 0;
+  /** Of the last commands in a row that write one file under range leases. */
+  #rangedBytes = 0;
   #durableWaiters: Fifo<Waiter> = new Fifo();
   /** They wait only for parked commands. */
   #parkedWaiters: Waiter[] = [];
@@ -192,7 +195,7 @@ export class Durability {
   }
 
   get #windowBytesMax(): number {
-    return Math.max(this.#window?.amount ?? Infinity, this.#stakedBytes > 0 ? stakedWindowBytesMin : 0);
+    return Math.max(this.#window?.amount ?? Infinity, this.#rangedBytes > 0 ? rangedWindowBytesMin : 0);
   }
 
   /** A chain is on its way, or the last command needs several shards and is not durable yet. */
@@ -201,19 +204,19 @@ export class Durability {
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", stakedIno = 0, leasedIno = 0): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", rangedIno = 0, leasedIno = 0): number {
     const seq = ++this.#lastSeq;
     if (!isAtime) this.#changeSeq = seq;
-    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, stakedIno, leasedIno };
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, rangedIno, leasedIno };
     this.#counts[burden]++;
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
-    this.#stakedBytes = stakedIno === 0 ? 0 : memoryBytes + (this.#last?.stakedIno === stakedIno ? this.#stakedBytes : 0);
+    this.#rangedBytes = rangedIno === 0 ? 0 : memoryBytes + (this.#last?.rangedIno === rangedIno ? this.#rangedBytes : 0);
     this.#last = item;
     // The first writes of a group wait for the others, and so prove no rate.
-    if (stakedIno === 0 || this.#windowBytes > Math.min(groupBytes, this.#windowBytesMax))
-      this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0, stakedIno === 0 && memoryBytes >= groupedBytesMin);
+    if (rangedIno === 0 || this.#windowBytes > Math.min(groupBytes, this.#windowBytesMax))
+      this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0, rangedIno === 0 && memoryBytes >= groupedBytesMin);
     if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
     return seq;
   }
@@ -262,7 +265,7 @@ export class Durability {
   /** Full groups leave by themselves. A hurry would cut the last one short, or have it logged. */
   #hurryForRoom(): void {
     if (this.#windowBytes > streamingBytes) return;
-    if (Math.min(this.#stakedBytes, this.#windowBytes) <= 2 * groupBytes) this.onWait?.();
+    if (Math.min(this.#rangedBytes, this.#windowBytes) <= 2 * groupBytes) this.onWait?.();
   }
 
   progress(progress: Progress): void {
@@ -292,7 +295,7 @@ export class Durability {
       this.#release(waiter);
     }
     this.#releaseRoomWaiters();
-    if (this.#roomWaiters.length > 0 && this.#stakedBytes > 0) this.#hurryForRoom();
+    if (this.#roomWaiters.length > 0 && this.#rangedBytes > 0) this.#hurryForRoom();
   }
 
   /** Goes on with the numbers of a mount that was killed. */

@@ -27,8 +27,11 @@ test("a fast link is open after three round trips, and one that has become slow 
   expect(backlogOn(window, clock, 2e6, 1)).toBeCloseTo(1, 1);
 });
 
-/** Fills the window with staked writes, which become durable together. Returns a word per round. */
-async function stakedRounds(fileCount: number, ...roundsMs: number[]): Promise<string[]> {
+/**
+ * Fills the window with writes under range leases, which become durable together. Returns a word
+ * per round.
+ */
+async function rangedRounds(fileCount: number, ...roundsMs: number[]): Promise<string[]> {
   const [clock, rounds] = [new ManualClock(), [] as string[]];
   const durability = new Durability({ memoryBytesMax: 64 << 20, window: new SendWindow(clock) });
   for (const roundMs of roundsMs) {
@@ -44,10 +47,10 @@ async function stakedRounds(fileCount: number, ...roundsMs: number[]): Promise<s
   return rounds;
 }
 
-test("staked writes open the window, and always have room for a segment", async () => {
-  expect(await stakedRounds(1, 50, 20_000, 50)).toEqual(["2 MiB, hurried", "8 MiB", "1 MiB, hurried"]);
+test("writes under range leases open the window, and always have room for a segment", async () => {
+  expect(await rangedRounds(1, 50, 20_000, 50)).toEqual(["2 MiB, hurried", "8 MiB", "1 MiB, hurried"]);
   // Each file may have a group that is not full.
-  expect(await stakedRounds(8, 50, 50)).toEqual(["2 MiB, hurried", "8 MiB, hurried"]);
+  expect(await rangedRounds(8, 50, 50)).toEqual(["2 MiB, hurried", "8 MiB, hurried"]);
 });
 
 test("a quick small command proves no fast link, and a pause forgets one", () => {

@@ -4,7 +4,7 @@
  *
  * Invariant: a command is submitted if and only if it succeeded on the partial state, in the same
  * synchronous stretch; so the order of submission is the order of application. The exceptions are
- * a reap of an inode that is no longer cached, and a write under a stake.
+ * a reap of an inode that is no longer cached, and a write under a range lease.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, homeShardOf, isAtimeUpdate, shardOf, withoutVia } from "@cfs/namespace";
@@ -214,8 +214,8 @@ export class CommandRunner {
     return isShared ? { ...command, isConcurrent: true } : command;
   }
 
-  /** Submits a write under a stake. The state has no record of its file. */
-  submitStaked(command: Write, payload: PooledPayload, inode: Inode): void {
+  /** Submits a write under a range lease. The state has no record of its file. */
+  submitRanged(command: Write, payload: PooledPayload, inode: Inode): void {
     const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
     noteSeen(basis, inode);
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
@@ -296,9 +296,9 @@ export class CommandRunner {
     const plain = command.type === "reap" && this.#isFreeing ? "freeing" : "none";
     const burden = payload === null ? (shards === null ? plain : "crossing") : "payload";
     const afterSeq = this.order.next(command, this.#home, shards, basis);
-    const stakedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
-    const leasedIno = command.type === "write" && stakedIno === 0 ? command.ino : 0;
-    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, stakedIno, leasedIno);
+    const rangedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
+    const leasedIno = command.type === "write" && rangedIno === 0 ? command.ino : 0;
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, rangedIno, leasedIno);
     if ("mayFail" in command) this.#durability.mayFailSeq = seq;
     this.#uses.note(seq, this.#home, this.#home);
     const parts = payload?.parts ?? noPayload;

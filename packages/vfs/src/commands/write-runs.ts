@@ -18,13 +18,13 @@ import type { PooledPayload, WriteMemory } from "./write-memory.ts";
 export interface WriteRunsParts {
   readonly remote: Pick<Remote, "openWrite" | "sharesWork">;
   readonly attempts: Pick<Attempts, "gate">;
-  readonly commands: Pick<CommandRunner, "apply" | "applyJoined" | "submitStaked">;
+  readonly commands: Pick<CommandRunner, "apply" | "applyJoined" | "submitRanged">;
   readonly durability: Durability;
   readonly pool: WriteMemory;
 }
 
-/** Of a write under a stake. */
-export interface Staked {
+/** Of a write under a range lease. */
+export interface Ranged {
   readonly inode: Inode;
   /** So many bytes will probably continue the write. */
   readonly missingBytes: number;
@@ -50,12 +50,12 @@ export class WriteRuns {
   }
 
   /** Applies a write with a payload, inside a step. `data` is borrowed. True: it joined a run. */
-  apply(command: Write, data: Uint8Array, staked?: Staked): boolean {
+  apply(command: Write, data: Uint8Array, ranged?: Ranged): boolean {
     const { remote, commands } = this.#parts;
     const open = remote.openWrite;
     const run = open === undefined ? null : this.#continued(command);
     if (run === null || open?.takes(data.length, command.time) !== true) {
-      this.#begin(this.#marked(command), data, run?.lengthBytes ?? 0, staked);
+      this.#begin(this.#marked(command), data, run?.lengthBytes ?? 0, ranged);
       return false;
     }
     commands.applyJoined(command, run.lengthBytes + data.length);
@@ -100,13 +100,13 @@ export class WriteRuns {
     return isShort && remote.sharesWork === true && attempts.gate === null ? { ...command, mayFail: true } : command;
   }
 
-  #begin(first: Write, data: Uint8Array, beforeBytes: number, staked?: Staked): void {
+  #begin(first: Write, data: Uint8Array, beforeBytes: number, ranged?: Ranged): void {
     const { commands, durability, pool } = this.#parts;
-    const wantedBytes = Math.min(Math.max(growthFactor * beforeBytes, data.length + (staked?.missingBytes ?? 0)), pieceBytesMax);
+    const wantedBytes = Math.min(Math.max(growthFactor * beforeBytes, data.length + (ranged?.missingBytes ?? 0)), pieceBytesMax);
     const payload = wantedBytes > data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
     try {
-      if (staked === undefined) commands.apply(first, payload, data.length);
-      else commands.submitStaked(first, payload, staked.inode);
+      if (ranged === undefined) commands.apply(first, payload, data.length);
+      else commands.submitRanged(first, payload, ranged.inode);
     } catch (reason) {
       payload.release();
       throw reason;

@@ -1,8 +1,8 @@
 /**
  * The pages that the kernel has filled for a write which the mount has not made yet.
  *
- * Invariant: a write uses a stake only after the kernel has dropped them. So the end of a stake
- * needs nothing of the kernel.
+ * Invariant: a write uses a range lease only after the kernel has dropped them. So the end of a
+ * range lease needs nothing of the kernel.
  */
 import { waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -11,7 +11,7 @@ import type { Invalidation } from "../ports/vfs.ts";
 import type { Pages } from "./kernel-pages.ts";
 
 /** One for each write, over all its attempts. */
-export interface StakeQuestion {
+export interface RangeQuestion {
   /** The write needs the lease. */
   isRefused?: boolean;
   /** The kernel has dropped the pages that it has filled for the write. */
@@ -39,7 +39,7 @@ export class WrittenPages {
   }
 
   /** Inside a step, before its first change. The kernel keeps only whole pages. */
-  mustBeGone(written: Omit<Pages, "kind">, question: StakeQuestion): void {
+  mustBeGone(written: Omit<Pages, "kind">, question: RangeQuestion): void {
     const { clock, invalidate } = this.#parts;
     const offsetBytes = Math.ceil(written.offsetBytes / this.#pageBytes) * this.#pageBytes;
     const lengthBytes = Math.floor(endOf(written) / this.#pageBytes) * this.#pageBytes - offsetBytes;

@@ -39,7 +39,7 @@ import { quickError } from "../ports/quick-error.ts";
 import type { DataReader } from "../ports/remote.ts";
 import type { Awaitable, Caller, WriteOptions } from "../ports/vfs.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
-import type { StakedContent } from "../stakes/staked-content.ts";
+import type { RangedContent } from "../ranges/ranged-content.ts";
 import { AccessTimes } from "./access-times.ts";
 import type { AccessTimesOptions } from "./access-times.ts";
 import type { FileLocks } from "./file-locks.ts";
@@ -54,7 +54,7 @@ export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "id
   readonly commands: CommandRunner;
   readonly attempts: Attempts;
   readonly runs: WriteRuns;
-  readonly staked: StakedContent;
+  readonly ranged: RangedContent;
   readonly kernelPages: KernelPages;
   readonly sizes: OpenSizes;
   readonly pool: Pick<WriteMemory, "copy">;
@@ -91,7 +91,7 @@ export class FileContent {
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #runs: WriteRuns;
-  readonly #staked: StakedContent;
+  readonly #ranged: RangedContent;
   readonly #kernelPages: KernelPages;
   readonly #sizes: OpenSizes;
   readonly #splitAppends: SplitAppends;
@@ -107,7 +107,7 @@ export class FileContent {
     this.#state = parts.state;
     this.#commands = parts.commands;
     this.#runs = parts.runs;
-    this.#staked = parts.staked;
+    this.#ranged = parts.ranged;
     this.#kernelPages = parts.kernelPages;
     this.#sizes = parts.sizes;
     this.#splitAppends = new SplitAppends(parts);
@@ -170,7 +170,7 @@ export class FileContent {
     const origin = kind === "writeBack" ? this.latePages.originOf(file.ino) : null;
     const mayContinue = appends && options.mayContinue === true;
     let bytes = data;
-    let isStaked = false;
+    let isRanged = false;
     /** Pages that the write leaves wrong. */
     let wrong: Pages | null = null;
     let trueEndBytes: number | null = null;
@@ -180,12 +180,12 @@ export class FileContent {
       // It has waited through an outage. A drop waits for it, so it may not ask for lost+found.
       if (this.latePages.conflicts(origin)) throw quickError("IO", `another mount has changed inode ${file.ino} during an outage`);
       if (mayContinue && this.#leases.isLeaving(file.ino)) missRecord({ kind: "inode", ino: file.ino, withInline: false }, "write");
-      isStaked = !appends && this.#staked.write(file, pages.offsetBytes, bytes, options, space);
+      isRanged = !appends && this.#ranged.write(file, pages.offsetBytes, bytes, options, space);
       const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
-      if (!isStaked) this.#writeAt(file, offsetBytes, bytes, options, space);
+      if (!isRanged) this.#writeAt(file, offsetBytes, bytes, options, space);
       request.hasRun = true;
       this.#splitAppends.wrote(file.ino, mayContinue);
-      if (isStaked || kind !== "write") return bytes.length;
+      if (isRanged || kind !== "write") return bytes.length;
       this.#kernelPages.filled(request);
       if (this.#kernelPages.mayLack(pages)) wrong = pages;
       if (offsetBytes === pages.offsetBytes) return bytes.length;
@@ -195,8 +195,8 @@ export class FileContent {
       return bytes.length;
     };
     const changed = this.#commands.change(() => this.#leases.runForPages(file.ino, kind === "writeBack", step));
-    const mustBeAccepted = (isStaked || !request.hasRun) && this.#staked.isSpaceShort;
-    let written = mustBeAccepted ? this.#staked.whenAccepted(file.ino, changed, () => isStaked) : changed;
+    const mustBeAccepted = (isRanged || !request.hasRun) && this.#ranged.isSpaceShort;
+    let written = mustBeAccepted ? this.#ranged.whenAccepted(file.ino, changed, () => isRanged) : changed;
     if (wrong === null && !(written instanceof Promise)) return written;
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
     const copy = request.hasRun || kind !== "write" ? null : this.#pool.copy(data);

@@ -20,7 +20,7 @@ import { recordMissIn } from "../ports/miss.ts";
 import { quickError } from "../ports/quick-error.ts";
 import type { DataReader, FileVersion } from "../ports/remote.ts";
 import type { Awaitable, ReadResult, VfsWait } from "../ports/vfs.ts";
-import type { StakedContent } from "../stakes/staked-content.ts";
+import type { RangedContent } from "../ranges/ranged-content.ts";
 import type { AccessTimes } from "./access-times.ts";
 
 export interface FileReadsParts {
@@ -29,7 +29,7 @@ export interface FileReadsParts {
   readonly state: PartialState;
   readonly attempts: Attempts;
   readonly runs: WriteRuns;
-  readonly staked: StakedContent;
+  readonly ranged: RangedContent;
   readonly kernelPages: KernelPages;
   readonly leases: Leases;
   readonly atimes: AccessTimes;
@@ -51,7 +51,7 @@ export class FileReads {
   readonly #state: PartialState;
   readonly #attempts: Attempts;
   readonly #runs: WriteRuns;
-  readonly #staked: StakedContent;
+  readonly #ranged: RangedContent;
   readonly #kernelPages: KernelPages;
   readonly #cuts: CutReads;
   readonly #leases: Leases;
@@ -71,7 +71,7 @@ export class FileReads {
     this.#state = parts.state;
     this.#attempts = parts.attempts;
     this.#runs = parts.runs;
-    this.#staked = parts.staked;
+    this.#ranged = parts.ranged;
     this.#kernelPages = parts.kernelPages;
     this.#cuts = new CutReads(parts);
     this.#leases = parts.leases;
@@ -104,7 +104,7 @@ export class FileReads {
     };
     if (request === null) {
       const mayCollect = this.#attempts.gate === null && !this.#mapped.areWaiting(file.ino);
-      const collected = mayCollect ? this.#staked.read(file.ino, offsetBytes, lengthBytes, wait) : null;
+      const collected = mayCollect ? this.#ranged.read(file.ino, offsetBytes, lengthBytes, wait) : null;
       return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
     }
     file.hasCached = true;

@@ -89,7 +89,9 @@ export class OpenFiles {
   readonly #remote: OpenFilesParts["remote"];
   readonly #uses: UseReports;
   readonly #spread: SpreadFiles;
-  /** By handle, as of its open. A recall drops the hint, and a stake does not bring it back. */
+  /**
+   * By handle, as of its open. A recall drops the hint, and a range lease does not bring it back.
+   */
   readonly #writers: Map<number, { readonly directory: InodeNumber | 0; readonly wasEmpty: boolean }> = new Map();
   /** By handle: the record under which its open drops the pages. */
   readonly #dropping: Map<number, CachedInode> = new Map();

@@ -18,7 +18,7 @@ import type {
   ReleaseDetails,
   WantedLease,
 } from "@cfs/core";
-import type { ClientCommand, Inode, Moment, NamedDirent, Placement, StakeAnswer, StakeRequest } from "@cfs/namespace";
+import type { ClientCommand, Inode, Moment, NamedDirent, Placement, RangeAnswer, RangeRequest } from "@cfs/namespace";
 import type { Basis } from "./basis.ts";
 import type { QuotaRemote } from "./quota-remote.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
@@ -210,7 +210,7 @@ export interface Remote extends Partial<QuotaRemote> {
   hurry(): void;
   /** One after the other. Resolves when this mount has all, which the listener hears before. */
   takeLeases(leases: readonly WantedLease[]): Promise<void>;
-  askStake?(request: StakeRequest): Promise<StakeAnswer>;
+  askRange?(request: RangeRequest): Promise<RangeAnswer>;
   /** Leases on inodes that this mount is making. */
   keepLeases(leases: readonly GrantedLease[]): void;
   /**

@@ -65,7 +65,7 @@ test.each<[string, "the same" | "another", Publish]>([
     }
   });
   const sizeBytes = marker.endsWith("SHARED") ? 20_000 : 0;
-  // The file is not empty at this open, and the mount then writes it under a stake.
+  // The file is not empty at this open, and the mount then writes it under a range lease.
   const handle = await bed.run(async () => {
     if (sizeBytes === 0) return created;
     await shell.change(part, { sizeBytes });

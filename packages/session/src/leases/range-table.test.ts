@@ -2,21 +2,21 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { LeaseTable } from "../leases/lease-table.ts";
-import { StakeTable } from "./stake-table.ts";
+import { RangeTable } from "./range-table.ts";
 
 const ino = 70_000 as InodeNumber;
 
-test.each(["stake", "collect"] as const)("a %s over two stakes gets its turn, although their mounts ask again", async (kind) => {
-  const table = new StakeTable(new LeaseTable());
+test.each(["range", "collect"] as const)("a %s over two range leases gets its turn, although their mounts ask again", async (kind) => {
+  const table = new RangeTable(new LeaseTable());
   const answers: string[] = [];
   const ask = (session: string, number: number, offsetBytes: number, lengthBytes: number): void =>
     table.ask({
       session: session as ClientId,
-      request: { kind: session === "c" ? kind : "stake", ino, number, offsetBytes, lengthBytes, recordBytes: 0, strideBytes: 0, count: 0 },
+      request: { kind: session === "c" ? kind : "range", ino, number, offsetBytes, lengthBytes, recordBytes: 0, strideBytes: 0, count: 0 },
       look: () => ({ kind: "file" }) as Inode,
       answer: (answer) => void answers.push(`${session} ${answer.kind}`),
     });
-  const end = (session: string): void => table.unstake(session as ClientId, { kind: "unstake", ino, number: 1, writeCount: 100 });
+  const end = (session: string): void => table.releaseRange(session as ClientId, { kind: "releaseRange", ino, number: 1, writeCount: 100 });
   ask("b", 1, 10, 10);
   ask("a", 1, 0, 10);
   ask("b", 1, 10, 10);

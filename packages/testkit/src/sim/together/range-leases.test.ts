@@ -7,7 +7,7 @@ import { PathShell } from "../mount/path-shell.ts";
 import type { ServerNode } from "../mount/server-node.ts";
 import type { KernelFile } from "./kernel-file.ts";
 import { sharedFile } from "./kinds-of-work.ts";
-import { plantedStakeBugs } from "./planted-stakes.ts";
+import { plantedRangeBugs } from "./planted-range-leases.ts";
 import { WaitBed } from "./wait-bed.ts";
 import type { Waits } from "./wait-bed.ts";
 
@@ -294,9 +294,9 @@ test.each(Object.keys(faults))("each call sees the open writes of all mounts; fa
   await expect(meetAll(await WaitBed.open(), fault)).resolves.toBeUndefined();
 });
 
-test.each(Object.entries(plantedStakeBugs))("the planted bug %s is noticed", async (name, bug) => {
+test.each(Object.entries(plantedRangeBugs))("the planted bug %s is noticed", async (name, bug) => {
   // The server's own assertion stops this one before a byte is wrong.
-  const finding = name === "leaseBesideStakes" ? /their stand-in has the lease/ : /wrong (bytes|size)/;
+  const finding = name === "leaseBesideRanges" ? /their stand-in has the lease/ : /wrong (bytes|size)/;
   await expect(meetAll(await WaitBed.open({ bug }), "none")).rejects.toThrow(finding);
 });
 
