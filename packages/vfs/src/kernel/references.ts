@@ -126,6 +126,10 @@ export class References {
     return [...this.#reported];
   }
 
+  lookedUpOf(inos: readonly InodeNumber[]): readonly InodeNumber[] {
+    return inos.filter((ino) => ino === rootInode || this.#lookups.get(ino) > 0);
+  }
+
   lookupCount(ino: InodeNumber): number {
     return this.#lookups.get(ino);
   }
