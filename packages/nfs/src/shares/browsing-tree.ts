@@ -12,7 +12,7 @@ import { shownNumberOf, snapshotsName } from "@cfs/vfs";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, SnapshotFile, SnapshotFiles, SnapshotPlace } from "@cfs/vfs";
 import { refusal } from "../status.ts";
 import { andThen } from "./file-tree.ts";
-import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
+import type { Detail, FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { setIdBits } from "./shared-file.ts";
 import { inoOf } from "./vfs-tree.ts";
 import type { VfsTree } from "./vfs-tree.ts";
@@ -49,8 +49,8 @@ export class BrowsingTree implements FileTree {
     return !isLive(id);
   }
 
-  status(id: FileId, isExact?: boolean): Awaitable<FileStatus> {
-    return isLive(id) ? this.#live.status(id, isExact) : andThen(this.#files.status(placeOf(id)), statusOf);
+  status(id: FileId, detail?: Detail): Awaitable<FileStatus> {
+    return isLive(id) ? this.#live.status(id, detail) : andThen(this.#files.status(placeOf(id)), statusOf);
   }
 
   allows(id: FileId, mask: number, caller: Caller): Awaitable<boolean> {

@@ -12,7 +12,17 @@ import type { AttributeChange, Attributes, Awaitable, Caller, FileSystemStatisti
  */
 export type FileId = string;
 
-export type FileStatus = Omit<Attributes, "ino" | "generation" | "flags" | "birth">;
+export interface FileStatus extends Omit<Attributes, "ino" | "generation" | "flags" | "birth"> {
+  /** Its times and counts may be old, so no client may see it. */
+  readonly lags?: true;
+}
+
+/**
+ * How much of a status a call needs. With "usual", `allocatedBytes` may be an estimate. With
+ * "rights", the status of a directory may also lag, and its writers elsewhere can go on.
+ */
+export type Detail = "rights" | "usual" | "exact";
+
 export type StatusChange = { -readonly [Key in "mode" | "uid" | "gid" | "sizeBytes" | "atime" | "mtime"]?: AttributeChange[Key] };
 
 export interface Found {
@@ -79,8 +89,7 @@ export interface FileTree {
   readonly lossCount: number;
   /** Rises whenever the session with a server has ended. */
   readonly sessionLossCount: number;
-  /** `allocatedBytes` may be an estimate unless `isExact`. */
-  status(id: FileId, isExact?: boolean): Awaitable<FileStatus>;
+  status(id: FileId, detail?: Detail): Awaitable<FileStatus>;
   /**
    * For a change that has waited and just ended: the status before it, if that is known exactly.
    */

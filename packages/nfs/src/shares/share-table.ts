@@ -10,7 +10,7 @@ import type { Call, Peer } from "../rpc/dispatcher.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { andThen } from "./file-tree.ts";
-import type { FileId } from "./file-tree.ts";
+import type { Detail, FileId } from "./file-tree.ts";
 import { tagBytes } from "./share.ts";
 import type { Share } from "./share.ts";
 import { SharedFile } from "./shared-file.ts";
@@ -81,8 +81,7 @@ export class ShareTable {
     throw refusal("ACCES");
   }
 
-  /** `isExact`: as for `FileTree.status`. */
-  open(handle: string, call: Call, isExact = false): Awaitable<SharedFile> {
+  open(handle: string, call: Call, detail: Detail = "usual"): Awaitable<SharedFile> {
     const { share, id } = this.locate(handle, call);
     // Only a call that has changed nothing yet can be repeated.
     if (call.storage === null && call.peer.stuck?.has(share.tree) === true) {
@@ -94,8 +93,8 @@ export class ShareTable {
     }
     call.storage = share.tree;
     return andThen(
-      share.tree.status(id, isExact),
-      (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer)),
+      share.tree.status(id, detail),
+      (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer), detail === "rights"),
     );
   }
 

@@ -8,7 +8,7 @@ import { fileBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { andThen, mayExecute, mayRead, mayWrite, superuser } from "./file-tree.ts";
-import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, StatusChange, XattrChange } from "./file-tree.ts";
+import type { Detail, FileId, FileRange, FileStatus, FileTree, Found, Listed, StatusChange, XattrChange } from "./file-tree.ts";
 import { noId } from "./share.ts";
 import type { Share, ShareCaller } from "./share.ts";
 
@@ -37,13 +37,16 @@ export class SharedFile {
   before: FileStatus | null = null;
   readonly #tree: FileTree;
   readonly #lossCount: number;
+  /** "rights" if the reply can do without the status. */
+  readonly #detail: Detail;
 
-  constructor(share: Share, { id, status }: Found, caller: ShareCaller) {
+  constructor(share: Share, { id, status }: Found, caller: ShareCaller, mayLag = false) {
     this.share = share;
     this.id = id;
     this.status = status;
     this.caller = caller;
     this.#tree = share.tree;
+    this.#detail = mayLag ? "rights" : "usual";
     this.#lossCount = share.tree.lossCount;
   }
 
@@ -56,7 +59,7 @@ export class SharedFile {
   }
 
   refresh(isExact = false): Awaitable<FileStatus> {
-    return andThen(this.#tree.status(this.id, isExact), (status) => (this.status = status));
+    return andThen(this.#tree.status(this.id, isExact ? "exact" : "usual"), (status) => (this.status = status));
   }
 
   allows(mask: number): Awaitable<boolean> {
@@ -263,10 +266,10 @@ export class SharedFile {
   /** Notes the status before and after the work. Nobody can come in between if nothing waits. */
   #changing<T>(work: () => Awaitable<T>): Awaitable<T> {
     this.#mustBeWritable();
-    const before = this.#tree.status(this.id);
+    const before = this.#tree.status(this.id, this.#detail);
     const working = andThen(before, work);
     return andThen(working, (result) => {
-      const after = this.#tree.status(this.id);
+      const after = this.#tree.status(this.id, this.#detail);
       this.before =
         before instanceof Promise || working instanceof Promise || after instanceof Promise
           ? (this.#tree.statusBefore?.(this.id) ?? null)

@@ -10,7 +10,7 @@ import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
 import { areSplitRootFiles, copyBytes } from "./copied-clone.ts";
 import { andThen, superuser } from "./file-tree.ts";
-import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
+import type { Detail, FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { VfsLocks } from "./vfs-locks.ts";
 
 export interface VfsTreeHooks {
@@ -25,6 +25,7 @@ export interface VfsTreeHooks {
 const readOnly = 0;
 const writeOnly = 1;
 const listingsMax = 64;
+const always = (): boolean => true;
 const idWriter = new XdrWriter();
 
 export class VfsTree implements FileTree {
@@ -75,9 +76,9 @@ export class VfsTree implements FileTree {
     this.#locks.loseAll();
   }
 
-  status(id: FileId, isExact = false): Awaitable<FileStatus> {
+  status(id: FileId, detail: Detail = "usual"): Awaitable<FileStatus> {
     this.#hooks.beforeUse?.();
-    const entry = this.#vfs.getAttributes(inoOf(id), isExact);
+    const entry = this.#vfs.getAttributes(inoOf(id), detail === "exact", detail === "rights" ? always : undefined);
     return entry instanceof Promise ? entry.then((late) => statusIn(late, id)) : statusIn(entry, id);
   }
 
@@ -273,9 +274,9 @@ export class VfsTree implements FileTree {
   }
 }
 
-function statusIn({ attributes }: Entry, id: FileId): FileStatus {
+function statusIn({ attributes, lags }: Entry, id: FileId): FileStatus {
   if (attributes.generation !== wordOf(id, 12) || attributes.nlink === 0) throw refusal("STALE");
-  return attributes;
+  return lags ? { ...attributes, lags } : attributes;
 }
 
 function foundOf({ attributes }: Entry): Found {

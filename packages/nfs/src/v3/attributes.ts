@@ -17,14 +17,14 @@ export function writeAttributes(reply: XdrWriter, share: Share, { id, status }: 
   return writeTime(reply, status.ctime);
 }
 
-/** post_op_attr */
+/** post_op_attr. Without it, a client asks when it needs the attributes. */
 export function writeAfter(reply: XdrWriter, file: SharedFile | undefined): XdrWriter {
-  return file === undefined ? reply.bool(false) : writeAttributes(reply.bool(true), file.share, file);
+  return file === undefined || file.status.lags ? reply.bool(false) : writeAttributes(reply.bool(true), file.share, file);
 }
 
 /** wcc_data: a client keeps its cache if the attributes before the change are those that it has. */
 export function writeChange(reply: XdrWriter, file: SharedFile | undefined): XdrWriter {
-  const before = file?.before ?? null;
+  const before = file?.before?.lags || file?.status.lags ? null : (file?.before ?? null);
   reply.bool(before !== null);
   if (before !== null) {
     writeTime(reply.u64(before.sizeBytes), before.mtime);

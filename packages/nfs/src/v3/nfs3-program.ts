@@ -3,6 +3,7 @@ import type { Awaitable } from "@cfs/vfs";
 import type { LockRegistry } from "../locks/lock-registry.ts";
 import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
+import type { Detail } from "../shares/file-tree.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
 import { statusNumbers } from "../status.ts";
@@ -36,6 +37,13 @@ const table: readonly (readonly [name: string, handler: Handler, ...failure: (ty
   ["COMMIT", v3.commit, writeChange],
 ];
 
+/** These only use names in their directory, and may leave its attributes out. */
+const usersOfNames: readonly Handler[] = [v3.lookup, v3.access, v3.create, v3.mkdir, v3.symlink, v3.mknod, v3.remove, v3.rmdir, v3.rename];
+
+function detailFor(handler: Handler): Detail {
+  return handler === v3.getattr ? "exact" : usersOfNames.includes(handler) ? "rights" : "usual";
+}
+
 /** NLM cannot tell a client that it has lost a lock, so the use of the file fails. */
 function fenced(handler: Handler, locks: LockRegistry): Handler {
   if (handler !== v3.read && handler !== v3.write && handler !== v3.setattr) return handler;
@@ -47,8 +55,8 @@ function fenced(handler: Handler, locks: LockRegistry): Handler {
 }
 
 export function nfs3Program(shares: ShareTable, locks: LockRegistry): Program {
-  const rows = table.map(([name, handler, ...failure]) => ({ name, handler: fenced(handler, locks), failure }));
-  const procedures = rows.map(({ name, handler, failure }): Procedure => ({
+  const rows = table.map(([name, handler, ...failure]) => ({ name, handler: fenced(handler, locks), detail: detailFor(handler), failure }));
+  const procedures = rows.map(({ name, handler, detail, failure }): Procedure => ({
     name,
     mustRunOnce: failure.includes(writeChange) && name !== "WRITE" && name !== "COMMIT",
     run(call) {
@@ -67,7 +75,7 @@ export function nfs3Program(shares: ShareTable, locks: LockRegistry): Program {
         reply.u32(statusNumbers.OK);
         const handle = call.args.string(v3.handleBytesMax);
         const isForMounts = handler === v3.getattr || handler === v3.fsinfo;
-        const opened = shares.open(handle, isForMounts ? shares.exempt(handle, call, "top") : call, handler === v3.getattr);
+        const opened = shares.open(handle, isForMounts ? shares.exempt(handle, call, "top") : call, detail);
         const running =
           opened instanceof Promise ? opened.then((late) => handler((file = late), call, shares)) : handler((file = opened), call, shares);
         return running instanceof Promise ? running.then(() => "OK", fail) : "OK";

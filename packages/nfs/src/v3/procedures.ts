@@ -121,14 +121,14 @@ export async function rmdir(directory: SharedFile, { args, reply }: Call): Promi
 export async function rename(source: SharedFile, call: Call, shares: ShareTable): Promise<void> {
   const { args, reply } = call;
   const name = args.string();
-  const target = await shares.open(args.string(handleBytesMax), call);
+  const target = await shares.open(args.string(handleBytesMax), call, "rights");
   await source.rename(name, target, args.string());
   writeChange(reply, source);
   writeChange(reply, target);
 }
 
 export async function link(file: SharedFile, call: Call, shares: ShareTable): Promise<void> {
-  const directory = await shares.open(call.args.string(handleBytesMax), call);
+  const directory = await shares.open(call.args.string(handleBytesMax), call, "rights");
   await directory.link(file, call.args.string());
   writeAfter(call.reply, file);
   writeChange(call.reply, directory);

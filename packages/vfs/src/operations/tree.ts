@@ -186,7 +186,7 @@ export class Tree {
         const seq = this.#state.peekInode(ino)?.seq;
         if ((askedSeq ??= seq) === seq) missRecord({ kind: "inode", ino, withInline: false });
       }
-      return this.#entries.of(inode);
+      return mayLag === true && this.#state.isShared(ino) ? { ...this.#entries.of(inode), lags: true } : this.#entries.of(inode);
     });
   }
 

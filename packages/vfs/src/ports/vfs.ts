@@ -64,6 +64,8 @@ export interface Validity {
 export interface Entry {
   readonly attributes: Attributes;
   readonly validity: Validity;
+  /** The times and counts may be old, because several mounts share the directory. */
+  readonly lags?: true;
 }
 
 /** Fields left out do not change. "now" takes the clock of the client. */
