@@ -1,10 +1,11 @@
 /**
- * Servers of 0.3.0 get this release with a hold, go back, and get it for good, while programs
+ * Older servers get this release with a hold, go back, and get it for good, while programs
  * write. Needs what test/troubles needs and the history of the repository.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ownVersion } from "@cfs/core";
+import { rulesVersionMax } from "@cfs/namespace";
 import { sourceArguments } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { Load } from "../troubles/load.ts";
@@ -96,19 +97,28 @@ test("one server goes back to 0.3.0 after a crash, and then finishes its upgrade
     expect(await admin(site, "upgrade finish")).toContain("the upgrade is final");
     expect(await admin(site, "upgrade finish")).toContain("no upgrade is under way");
     await admin(site, "safety auto");
-    expect(await admin(site, "events --json")).toContain("finished the upgrade to rules version 11");
+    expect(await admin(site, "events --json")).toContain(`finished the upgrade to rules version ${rulesVersionMax}`);
     expect(await admin(site, "audit --json")).toContain("finish upgrade");
     await expect(restart(site, server, release)).rejects.toThrow(refusal);
 
     // The setting stays, and holds the next upgrade too.
     server.environment["NODE_OPTIONS"] = nextRelease;
     await restart(site, server, [process.execPath, ...sourceArguments([])], "--config", config);
-    expect(await site.admin("admin", "upgrade", "show")).toMatchObject({ rulesVersion: 11, newestRulesVersion: 12, isHeld: true });
+    expect(await site.admin("admin", "upgrade", "show")).toMatchObject({
+      rulesVersion: rulesVersionMax,
+      newestRulesVersion: rulesVersionMax + 1,
+      isHeld: true,
+    });
   });
 });
 
-test("three servers go back to 0.3.0 under a writer, and then finish their upgrade", options, async () => {
-  const release = [await builtRelease("83892ea5")];
+const releases = [
+  { commit: "83892ea5", version: "0.3.0", rulesVersion: 10, words: refusal },
+  { commit: "b2de595e", version: "0.4.0", rulesVersion: 11, words: /this release knows only 11/ },
+];
+
+test.for(releases)("three servers go back to $version under a writer, and then finish their upgrade", options, async (earlier) => {
+  const release = [await builtRelease(earlier.commit)];
   await withSite(async (site) => {
     site.program = release;
     site.flags = ["--no-index"];
@@ -125,12 +135,12 @@ test("three servers go back to 0.3.0 under a writer, and then finish their upgra
     // One server is enough, even the last one. 0.3.0 ignores the variable.
     holder.environment["CFS_HOLD_UPGRADE"] = "1";
     await allRun(thisProgram);
-    expect(await site.admin("admin", "upgrade", "show")).toMatchObject({ rulesVersion: 10, isHeld: true, obstacle: "" });
+    expect(await site.admin("admin", "upgrade", "show")).toMatchObject({ rulesVersion: earlier.rulesVersion, isHeld: true, obstacle: "" });
     await holder.end("SIGKILL");
     await site.settled();
     await expect(admin(site, "upgrade finish")).rejects.toThrow(`server ${holder.number} does not answer`);
     await restart(site, holder, release);
-    await expect(admin(site, "upgrade finish")).rejects.toThrow(`server ${holder.number} runs cfs 0.3.0`);
+    await expect(admin(site, "upgrade finish")).rejects.toThrow(`server ${holder.number} runs cfs ${earlier.version}`);
     // Both releases check a part of the shards.
     await site.admin("fsck");
     await allRun(release);
@@ -138,11 +148,11 @@ test("three servers go back to 0.3.0 under a writer, and then finish their upgra
 
     await allRun(thisProgram);
     expect(raisedServers(site)).toEqual([]);
-    expect(await site.admin("admin", "upgrade", "finish")).toMatchObject({ rulesVersion: 11, isHeld: false });
+    expect(await site.admin("admin", "upgrade", "finish")).toMatchObject({ rulesVersion: rulesVersionMax, isHeld: false });
     await site.until("all servers use the new rules", () => raisedServers(site).length === 3);
     await load.goesOn();
     await load.verify();
     expect(await site.admin("admin", "scrub")).toMatchObject({ findings: [], shardsIncomplete: 0, differingReplicas: [] });
-    await expect(restart(site, first, release)).rejects.toThrow(refusal);
+    await expect(restart(site, first, release)).rejects.toThrow(earlier.words);
   });
 });

@@ -5,7 +5,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { rulesVersionMax } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { Load, report } from "../troubles/load.ts";
 import { thisProgram } from "../troubles/server.ts";
@@ -89,8 +88,7 @@ const releases = [
   { commit: "e887cd6e", upgrade: upgradeTogether, refusal: olderState },
   { commit: "04833741", upgrade: upgradeTogether, refusal: olderState },
   { commit: "83892ea5", upgrade: upgradeOneByOne, refusal: /this release knows only 10|the superblock has an unknown version/ },
-  // A release with the same rules can come back at any time.
-  { commit: "b2de595e", upgrade: upgradeOneByOne, refusal: rulesVersionMax === 11 ? null : /this release knows only 11/ },
+  { commit: "b2de595e", upgrade: upgradeOneByOne, refusal: /this release knows only 11/ },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };
@@ -109,7 +107,7 @@ test.for(releases)("a cluster of $commit is upgraded under load", options, async
     const sharing = share(site, [one, other]);
     const first = site.followers[0] as Server;
     await upgrade(site, release, loads);
-    if (refusal !== null) await site.until("the shards use the new rules", () => hasNewRules(site));
+    await site.until("the shards use the new rules", () => hasNewRules(site));
 
     site.program = thisProgram;
     const present = await site.mount();
@@ -141,7 +139,7 @@ test.for(releases)("a cluster of $commit is upgraded under load", options, async
 
     await first.end("SIGTERM");
     first.program = release;
-    expect(await first.start().then(() => "it runs", String)).toMatch(refusal ?? /^it runs$/);
+    expect(await first.start().then(() => "it runs", String)).toMatch(refusal);
   });
 });
 

@@ -90,6 +90,8 @@ export interface Unlink extends RoutedChange {
   readonly parent: InodeNumber;
   readonly name: Name;
   readonly directory: boolean;
+  /** If the name leads to this file, a reap of it follows in the same step. */
+  readonly reaps?: InodeNumber;
 }
 
 export interface Rename extends RoutedChange {

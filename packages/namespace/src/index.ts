@@ -86,6 +86,7 @@ export {
   rulesWithLineage,
   rulesWithRootFiles,
   rulesWithSharedWork,
+  rulesWithJoinedReaps,
   rulesWithSpreading,
   rulesWithStamps,
   rulesWithSuspension,
@@ -311,3 +312,4 @@ export { inheritedBytes, nameGrowthBytes, xattrGrowthBytes } from "./quotas/char
 export { rulesWithCatchUp, rulesWithFullCharges, rulesWithSixLeaders, rulesWithViewFacts } from "./rules-version.ts";
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
 export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";
+export { withoutReap } from "./operations/link-unlink.ts";

@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 11;
+export const rulesVersionMax: number = 12;
 /** That of 0.3.0. Older rules only replay: a shard gets these before it is served. */
 export const rulesVersionMin: number = 10;
 /** The first version with the S3 tier. */
@@ -139,6 +139,8 @@ export const rulesWithFlashVoters: number = 11;
 export const rulesWithSixLeaders: number = 11;
 /** The first version in which all servers read many inodes of a view for one call. */
 export const rulesWithViewFacts: number = 11;
+/** The first version in which an unlink can reap its file. */
+export const rulesWithJoinedReaps: number = 12;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

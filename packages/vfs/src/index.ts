@@ -13,6 +13,7 @@ export type {
   LateChange,
   LateList,
   ListedEntry,
+  OpenUnlink,
   OpenWrite,
   Rejection,
   Remote,

@@ -77,14 +77,19 @@ function readLink(reader: ByteReader): Link {
   return { type: "link", ino: readInodeNumber(reader), parent: readInodeNumber(reader), name: readName(reader), ...readChange(reader) };
 }
 
+const unlinkFlag = { directory: 1, reaps: 2 } as const;
+
+function writeUnlink(writer: ByteWriter, command: Unlink): void {
+  writer.u8((command.directory ? unlinkFlag.directory : 0) | (command.reaps === undefined ? 0 : unlinkFlag.reaps));
+  writeChange(writer.varint(command.parent).latin1(command.name), command);
+  if (command.reaps !== undefined) writer.varint(command.reaps);
+}
+
 function readUnlink(reader: ByteReader): Unlink {
-  return {
-    type: "unlink",
-    directory: readFlags(reader, 1) === 1,
-    parent: readInodeNumber(reader),
-    name: readName(reader),
-    ...readChange(reader),
-  };
+  const flags = readFlags(reader, unlinkFlag.directory | unlinkFlag.reaps);
+  const directory = (flags & unlinkFlag.directory) !== 0;
+  const unlink: Unlink = { type: "unlink", directory, parent: readInodeNumber(reader), name: readName(reader), ...readChange(reader) };
+  return (flags & unlinkFlag.reaps) === 0 ? unlink : { ...unlink, reaps: readInodeNumber(reader) };
 }
 
 function writeRename(writer: ByteWriter, command: Rename): void {
@@ -209,12 +214,7 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
     case "link":
       return writeLink(writer, command);
     case "unlink":
-      writer
-        .u8(typeNumbers.unlink)
-        .u8(command.directory ? 1 : 0)
-        .varint(command.parent)
-        .latin1(command.name);
-      return writeChange(writer, command);
+      return writeUnlink(writer.u8(typeNumbers.unlink), command);
     case "rename":
       return writeRename(writer.u8(typeNumbers.rename), command);
     case "setAttributes":

@@ -7,7 +7,7 @@ import { discardsInode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
-import type { Link, Unlink } from "../commands.ts";
+import type { ClientCommand, Link, Unlink } from "../commands.ts";
 import { nameCame } from "../effects.ts";
 import { borderError, isKeptTop } from "../keep/cache-marks.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
@@ -89,6 +89,14 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   loseEntry(state.content, parent);
   if (victim.kind === "directory") loseSubdirectory(state.content, parent);
   touchDirectory(parent, command);
-  dropLink(state, victim, { directory: parent, name: command.name, by: command }, context);
+  const removal = { directory: parent, name: command.name, by: command };
+  // Without a session that could hold it open, a file goes with its last name.
+  dropLink(state, victim, removal, command.reaps === victim.ino ? { ...context, clientId: null } : context);
   return done;
+}
+
+export function withoutReap(command: ClientCommand): ClientCommand {
+  if (!("reaps" in command)) return command;
+  const { reaps: _reaps, ...plain } = command;
+  return plain;
 }

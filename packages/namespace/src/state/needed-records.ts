@@ -105,10 +105,12 @@ export function prefetchCommand(stateOf: StateOf, command: ClientCommand): Loadi
   const entry = (parent: InodeNumber, name: Name): Loading => prefetchEntry(stateOf, parent, name, change);
   const content = (ino: InodeNumber, offsetBytes: number, lengthBytes = Infinity, need = change): Loading =>
     prefetchContent(stateOf, { ino, offsetBytes, lengthBytes }, need);
+  const reaped = (ino: InodeNumber): Loading => content(ino, 0, Infinity, { ...change, isDelete: true });
   switch (command.type) {
     case "makeNode":
-    case "unlink":
       return command.name === null ? inode(command.parent) : entry(command.parent, command.name);
+    case "unlink":
+      return together([entry(command.parent, command.name), command.reaps === undefined ? null : reaped(command.reaps)]);
     case "link":
       return together([entry(command.parent, command.name), inode(command.ino)]);
     case "rename":
@@ -127,6 +129,6 @@ export function prefetchCommand(stateOf: StateOf, command: ClientCommand): Loadi
       return together([content(source, sourceOffsetBytes, lengthBytes, { cut }), content(target, targetOffsetBytes, lengthBytes)]);
     }
     case "reap":
-      return content(command.ino, 0, Infinity, { ...change, isDelete: true });
+      return reaped(command.ino);
   }
 }

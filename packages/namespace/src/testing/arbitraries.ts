@@ -326,6 +326,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
   }),
   fc.record({ type: fc.constant("link" as const), ino: inodeNumbers, parent: inodeNumbers, name: names, ...change }),
   fc.record({ type: fc.constant("unlink" as const), parent: inodeNumbers, name: names, directory: flag, ...change }),
+  fc.record({ type: fc.constant("unlink" as const), parent: inodeNumbers, name: names, directory: flag, reaps: inodeNumbers, ...change }),
   fc.record({
     type: fc.constant("rename" as const),
     parent: inodeNumbers,

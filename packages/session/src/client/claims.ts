@@ -52,7 +52,7 @@ export class Claims {
   claimAll(lanes: FixedLanes, isResuming = false): void {
     const { stream, session, locks } = this.#parts;
     const { hasLate } = stream.unsettled;
-    stream.openWrite?.end();
+    stream.open?.end();
     lanes.claim(session.listener?.claim() ?? { leases: [], openFiles: [] }, locks.claim(), {
       ...(isResuming && { isResuming }),
       ...(hasLate && { hasLate }),

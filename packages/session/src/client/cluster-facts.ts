@@ -7,6 +7,7 @@ import {
   rulesWithRepeatedClaims,
   rulesWithRootFiles,
   rulesWithSharedWork,
+  rulesWithJoinedReaps,
   rulesWithStamps,
   rulesWithStreams,
   rulesWithTraces,
@@ -31,6 +32,7 @@ export abstract class ClusterFacts extends SessionQueries {
   /** All servers answer `fetchBlockNames`. */
   namesBlocks: boolean = false;
   sharesWork: boolean = false;
+  joinsReaps: boolean = false;
   #awaitsSpace = false;
   protected mayRepeatClaims: boolean = false;
   hasChains = false;
@@ -58,6 +60,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
     this.sharesWork = rulesVersion >= rulesWithSharedWork;
+    this.joinsReaps = rulesVersion >= rulesWithJoinedReaps;
     this.takesStreams = rulesVersion >= rulesWithStreams;
     this.plansViews = rulesVersion >= rulesWithViewPlans;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
@@ -82,6 +85,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.mayRepeatClaims ||= rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
+    this.joinsReaps ||= rulesVersion >= rulesWithJoinedReaps;
     this.hasChains ||= rulesVersion >= rulesWithChains;
     this.takesStreams ||= rulesVersion >= rulesWithStreams;
     this.plansViews ||= rulesVersion >= rulesWithViewPlans;

@@ -5,6 +5,7 @@ import { encodeBasis } from "./kept-basis.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { Basis, Crossed, RemoteListener } from "@cfs/vfs";
 import { FreeSpace } from "./free-space.ts";
+import { GrowingUnlink } from "./growing-unlink.ts";
 import { GrowingWrite } from "./growing-write.ts";
 import { fates } from "./kept-changes.ts";
 import type { Lane } from "./lane.ts";
@@ -19,6 +20,7 @@ export interface SessionNow {
   readonly listener: RemoteListener | null;
   readonly sender: SegmentSender | null;
   readonly placement: Placement;
+  readonly joinsReaps: boolean;
 }
 
 export class CommandStream {
@@ -29,7 +31,7 @@ export class CommandStream {
   /** Null until all servers have welcomed this client. */
   lanes: Lanes | null = null;
   /** The last command, while it still grows. */
-  openWrite: GrowingWrite | null = null;
+  open: GrowingWrite | GrowingUnlink | null = null;
   durableSeq: number;
   availableBytes = 0;
 
@@ -51,7 +53,7 @@ export class CommandStream {
     basis: Basis | null,
     afterSeq: number,
   ): void {
-    this.openWrite?.end();
+    this.open?.end();
     const frame = commandFrame(seq, command, payload);
     // Whoever is answered after this keeps the change, also when this process is killed.
     const kept = this.#parts.kept?.add(seq, frame.head, payload, basis === null ? undefined : encodeBasis(basis)) ?? null;
@@ -60,14 +62,23 @@ export class CommandStream {
     const [isCrossing, shards] = [crossing !== false, typeof crossing === "boolean" ? undefined : crossing];
     const unsettled = { seq, kept, frame, release, slot, isCrossing, shards, afterSeq, spaceBytes, basis, fate: fates.plain };
     this.unsettled.add(unsettled, command);
-    if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
-      return this.#send(unsettled, command);
+    this.open = this.#growing(unsettled, command, buffer);
+    if (this.open === null) this.#send(unsettled, command);
+  }
+
+  /** Null if nothing can join the command. */
+  #growing(unsettled: UnsettledCommand, command: ClientCommand, buffer?: Uint8Array): GrowingWrite | GrowingUnlink | null {
+    const { clock, kept } = this.#parts;
     const onEnded = (grown: ClientCommand): void => {
-      assert(this.openWrite !== null, "a write ends once");
-      this.openWrite = null;
+      assert(this.open !== null, "a command ends once");
+      this.open = null;
       this.#send(unsettled, grown);
     };
-    this.openWrite = new GrowingWrite({ clock: this.#parts.clock, kept: this.#parts.kept, onEnded }, unsettled, command, buffer);
+    if (command.type === "write" && buffer !== undefined && kept?.holds(buffer) !== false)
+      return new GrowingWrite({ clock, kept, onEnded }, unsettled, command, buffer);
+    if (command.type !== "unlink" || command.directory || unsettled.isCrossing || !this.#session.joinsReaps) return null;
+    const ino = unsettled.basis?.named ?? 0;
+    return ino === 0 ? null : new GrowingUnlink({ clock, onEnded }, unsettled, command, ino);
   }
 
   #send(unsettled: UnsettledCommand, command: ClientCommand): void {
@@ -78,7 +89,7 @@ export class CommandStream {
 
   /** The lanes, for something that must come behind all commands. */
   inOrder(): Lanes | null {
-    this.openWrite?.end();
+    this.open?.end();
     return this.lanes;
   }
 
@@ -99,7 +110,7 @@ export class CommandStream {
 
   /** The session has ended, and the next one counts from the start. */
   drop(): void {
-    assert(this.openWrite === null, "no write grows into the next session");
+    assert(this.open === null, "no command grows into the next session");
     this.durableSeq = 0;
     this.unsettled.drop();
   }

@@ -23,8 +23,8 @@ export interface GrowingWriteParts {
 }
 
 const secondNs = 1e9;
-/** A write grows for so long. Then it waits for company like any command (outgoing-frames.ts). */
-const growthMs = 8;
+/** A command grows for so long. Then it waits for company like any command (outgoing-frames.ts). */
+export const growthMs = 8;
 
 /** The write with more bytes and a later time. */
 function grownWrite(first: Write, lengthBytes: number, laterNs: number): Write {

@@ -25,8 +25,8 @@ import type { Backlog, Basis, Crossed, Remote, RemoteListener, VfsWait } from "@
 import { ClusterFacts } from "./cluster-facts.ts";
 import { Connections, leaseMs } from "./connections.ts";
 import type { SessionMessage, Welcome } from "./connections.ts";
-import { keptCommand } from "./growing-write.ts";
-import type { GrowingWrite } from "./growing-write.ts";
+import { GrowingUnlink } from "./growing-unlink.ts";
+import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import { isHeld } from "./lanes.ts";
 import type { Lane } from "./lane.ts";
@@ -164,7 +164,11 @@ export class SessionClient extends ClusterFacts implements Remote {
   }
 
   get openWrite(): GrowingWrite | null {
-    return this.#stream.openWrite;
+    return this.#stream.open instanceof GrowingWrite ? this.#stream.open : null;
+  }
+
+  get openUnlink(): GrowingUnlink | null {
+    return this.#stream.open instanceof GrowingUnlink ? this.#stream.open : null;
   }
 
   get #lanes(): Lanes | null {
@@ -282,7 +286,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
   #welcome(lanes: Lanes, welcome: Welcome): void {
     const { availableBytes, isSuspended } = welcome;
-    this.openWrite?.end();
+    this.#stream.open?.end();
     if (!lanes.dark.isWithin(this.dark)) this.listener?.onDark?.();
     this.learn(welcome);
     const wasHere = this.#isReturning;
@@ -359,7 +363,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     if (this.state.kind === "closed" || this.#goodbye) return;
     this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
     this.#stream.lanes = null;
-    this.openWrite?.end();
+    this.#stream.open?.end();
     this.#clientId = this.#newClient();
     this.#isReturning = false;
     this.#requests.rejectAll(new CfsError("STALE_HANDLE", reason));
@@ -466,7 +470,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   /** Says goodbye, which ends the session at once. Everything should be durable before. */
   async close(): Promise<void> {
     if (this.state.kind === "closed") return;
-    this.openWrite?.end();
+    this.#stream.open?.end();
     if (this.#lanes !== null && (this.dark.isEmpty || this.undurableCount === 0)) {
       const gone = new Promise<void>((resolve) => (this.#goodbye = resolve));
       this.#lanes.send(0, { type: "goodbye" }, "all");

@@ -24,7 +24,7 @@ export interface UnsettledCommand {
   readonly seq: number;
   /** Its place in the memory that outlives this process; null: it is not there. */
   readonly kept: KeptRecord | null;
-  /** Only a write that grows replaces it, before it is sent. */
+  /** Only a command that grows replaces it, before it is sent. */
   frame: Frame;
   /** Of the inode that it names first: the server of that shard gets it. */
   readonly slot: number;

@@ -5,7 +5,7 @@
  * is durable.
  */
 import { assert, CfsError } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
+import { homeShardOf, withoutReap } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { PackedMessage } from "../format/allotment-format.ts";
 import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
@@ -62,7 +62,10 @@ export class LinkCommands {
     this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
     this.#link.traces.command(seq, command, payload?.length ?? 0);
-    this.queue.command(seq, command, payload, rules.refusalOf(command, clientId, this.queue));
+    const refusal = rules.refusalOf(command, clientId, this.queue);
+    const apart = command.type === "unlink" ? this.#parts.unlinked.reapApart(seq, command, clientId) : null;
+    this.queue.command(seq, apart === null ? command : withoutReap(command), payload, refusal);
+    if (apart !== null) this.queue.request(apart);
   }
 
   takePacked({ token, writes }: PackedMessage): void {

@@ -4,9 +4,10 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger } from "@cfs/core";
-import type { ClientCommand, Command } from "@cfs/namespace";
+import { rulesWithJoinedReaps } from "@cfs/namespace";
+import type { ClientCommand, Command, Unlink } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
-import { findLog, openSessionIn } from "./shard-logs.ts";
+import { findLog, logOf, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 export interface UnlinkedFilesParts {
@@ -28,6 +29,21 @@ export class UnlinkedFiles {
   commandFor(command: ClientCommand, clientId: ClientId): Command {
     const heir = command.type === "reap" ? this.#parts.sharing.heirOf(command.ino, clientId) : null;
     return heir === null || command.type !== "reap" ? command : { type: "handOver", ino: command.ino, clientId: heir };
+  }
+
+  /**
+   * Null if the log may have the unlink as it is. Otherwise the log gets it without its reap, and
+   * the result must run when it is applied.
+   */
+  reapApart(seq: number, { parent, reaps }: Unlink, clientId: ClientId): (() => void) | null {
+    if (reaps === undefined) return null;
+    const { shards, sharing } = this.#parts;
+    const shard = logOf(shards, parent);
+    // The mount may have restored the file since. Its claim brings a review, which asks it.
+    if (seq <= (shard.state.session(clientId)?.seq ?? 0)) return () => undefined;
+    const isKnown = (shard.state.superblock()?.rulesVersion ?? 0) >= rulesWithJoinedReaps;
+    if (isKnown && shard === findLog(shards, reaps) && sharing.heirOf(reaps, clientId) === null) return null;
+    return () => this.#warnOfFailure(reaps, this.passOn(reaps, clientId));
   }
 
   /** Reaps the file or hands it on, unless its owner still needs it. */

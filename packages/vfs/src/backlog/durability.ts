@@ -65,7 +65,7 @@ interface Submitted {
   readonly seq: number;
   readonly memoryBytes: number;
   spaceBytes: number;
-  readonly burden: Burden;
+  burden: Burden;
   /** The file of a write under a range lease; else 0. */
   readonly rangedIno: number;
   /** The file of a write under a lease; else 0. */
@@ -226,6 +226,14 @@ export class Durability {
     assert(this.#last !== null && !this.isAllDurable, "a command that grows is not durable");
     this.#last.spaceBytes += spaceBytes;
     this.#spaceBytes += spaceBytes;
+  }
+
+  /** The last command has extents to free now. */
+  lastFrees(): void {
+    assert(this.#last?.burden === "none" && !this.isAllDurable, "a reap joins a plain command that is not durable");
+    this.#last.burden = "freeing";
+    this.#counts.none--;
+    this.#freeingWindow?.submitted(this.#lastSeq, ++this.#counts.freeing);
   }
 
   /** Whether a write under a lease is on its way to one of these files. */

@@ -7,8 +7,8 @@
  * a reap of an inode that is no longer cached, and a write under a range lease.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, homeShardOf, isAtimeUpdate, shardOf, withoutVia } from "@cfs/namespace";
-import type { ApplyContext, ClientCommand, Inode, Moment, Write } from "@cfs/namespace";
+import { applyCommand, homeShardOf, isAtimeUpdate, shardOf, withoutReap, withoutVia } from "@cfs/namespace";
+import type { ApplyContext, ClientCommand, Inode, Moment, Reap, Write } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
@@ -16,7 +16,7 @@ import { noteName, noteSeen } from "../ports/basis.ts";
 import type { Basis, GrowingBasis, SeenInode } from "../ports/basis.ts";
 import { recordMissIn } from "../ports/miss.ts";
 import { quickError, quickErrorOf } from "../ports/quick-error.ts";
-import type { Remote } from "../ports/remote.ts";
+import type { OpenUnlink, Remote } from "../ports/remote.ts";
 import type { Awaitable } from "../ports/vfs.ts";
 import type { Attempts } from "./attempts.ts";
 import { CrashOrder } from "./crash-order.ts";
@@ -195,8 +195,8 @@ export class CommandRunner {
    */
   apply(plain: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
     this.lockGuard.check(plain);
-    // A late change comes with the home that it had.
-    const command = this.#marked(withoutVia(plain));
+    // A late change comes with the home and the reap that it had.
+    const command = this.#marked(withoutReap(withoutVia(plain)));
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
     this.#shards = null;
     if (command.type === "makeNode") this.#useShardOf(command.ino);
@@ -276,8 +276,10 @@ export class CommandRunner {
   reap(ino: InodeNumber): void {
     const command = { type: "reap", ino } as const;
     this.#isFreeing = this.#state.peekInode(ino)?.inode?.hasExtents === true;
+    const unlink = this.#remote.openUnlink;
     try {
-      this.apply(command);
+      if (unlink?.ino === ino) this.#joinReap(command, unlink);
+      else this.apply(command);
     } catch (reason) {
       // Without a lease it is not cached either.
       if (recordMissIn(reason) === null) throw reason;
@@ -286,6 +288,12 @@ export class CommandRunner {
       this.#state.voidInode(ino, this.#durability.lastSeq);
     }
     this.#state.settle();
+  }
+
+  #joinReap(command: Reap, unlink: OpenUnlink): void {
+    this.#applyAs(command, this.#durability.lastSeq);
+    if (this.#isFreeing) this.#durability.lastFrees();
+    unlink.reap();
   }
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number, basis?: Basis): void {

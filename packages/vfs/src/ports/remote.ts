@@ -160,6 +160,14 @@ export interface OpenWrite {
   append(data: Uint8Array, time: Moment): void;
 }
 
+/** The same for an unlink. */
+export interface OpenUnlink {
+  /** The file that has lost the name. */
+  readonly ino: InodeNumber;
+  /** The command reaps that file too. */
+  reap(): void;
+}
+
 /** False: a command needs one shard. A list: it depends on these only. True: it may on any. */
 export type Crossed = boolean | readonly number[];
 
@@ -203,6 +211,7 @@ export interface Remote extends Partial<QuotaRemote> {
   reportConflict?(path: string, result: string): void;
   /** Null while no write is open. A remote that never keeps one open leaves it out. */
   readonly openWrite?: OpenWrite | null;
+  readonly openUnlink?: OpenUnlink | null;
   /**
    * Somebody waits for durability: what was submitted goes out now. Without it a small command may
    * wait a few milliseconds for company.
