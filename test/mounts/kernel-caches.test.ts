@@ -54,6 +54,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
     ["a read that meets a cut gets no zeros", "cut", 300],
     ["nor one that meets a recall long after the cut", "cut-at-rest", 50],
+    ["nor one that meets the end of an AIO", "cut-beside-aio", 40],
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],
     ["a dirty map does not undo a direct write to its page", "beside-map", 3],

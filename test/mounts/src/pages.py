@@ -321,6 +321,31 @@ def cut_at_rest():
     run_all((read,), (recall,))
 
 
+def cut_beside_aio():
+    """The end of an AIO makes the kernel ignore the size in the answers that it waits for."""
+    put(f"{there}/file", b"")
+    writer, file = os.open(f"{there}/file", os.O_WRONLY), os.open(f"{here}/file", os.O_RDONLY)
+    direct, step, (pipe_out, pipe_in) = os.open(f"{here}/file", os.O_RDONLY | os.O_DIRECT), forks.Barrier(3), os.pipe()
+
+    def read():
+        for _ in range(rounds):
+            os.pwrite(writer, b"x" * 75_000, 0)
+            os.fstat(file)
+            os.ftruncate(writer, 70_000)
+            step.wait()
+            time.sleep(random.random() / 2000)
+            expect("the length", len(os.read(pipe_out, os.splice(file, pipe_in, 2 * page, offset_src=69_900))), 100)
+            step.wait()
+
+    def disturb():
+        for _ in range(rounds):
+            step.wait()
+            expect("the bytes", read_async(direct, page, 0), b"x" * page)
+            step.wait()
+
+    run_all((read,), (disturb,), (disturb,))
+
+
 def killed():
     """The kernel has an old size of an open file when a new worker gets the lease to write."""
     put(f"{here}/log", b"a")
@@ -359,5 +384,6 @@ def killed_in_open():
 
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
+cases |= {"cut-beside-aio": cut_beside_aio}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

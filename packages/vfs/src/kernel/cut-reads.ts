@@ -2,11 +2,13 @@
  * Reads for the page cache that show the kernel a cut by another mount.
  *
  * The kernel lowers its size when such a read comes back short. But it ignores that if the file was
- * invalidated since the request began, and then shows zeros up to its old size.
- * Invariant: such a read succeeds only if it has met no drop, and the lease stays until the kernel
- * has had time for the answer.
+ * invalidated since the request began, or if an AIO has ended. It then shows zeros up to its old
+ * size. An AIO looks like any direct read.
+ * Invariant: such a read succeeds only if it has met no drop. Until the kernel has had time for the
+ * answer, the lease stays and no direct read is answered.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
+import type { PartialState } from "../cache/partial-state.ts";
 import type { Leases } from "../leases/leases.ts";
 import { missRecord } from "../ports/miss.ts";
 import { quickError } from "../ports/quick-error.ts";
@@ -17,6 +19,7 @@ export interface CutReadsParts {
   readonly clock: Clock;
   readonly leases: Leases;
   readonly kernelPages: KernelPages;
+  readonly state: Pick<PartialState, "peekInode">;
 }
 
 /** The thread that waits for the answer may need so long to get a core. */
@@ -24,6 +27,8 @@ const holdMs = 100;
 
 export class CutReads {
   readonly #parts: CutReadsParts;
+  /** By file: resolves at the end of its last hold. */
+  readonly #holds: Map<InodeNumber, Promise<void>> = new Map();
 
   constructor(parts: CutReadsParts) {
     this.#parts = parts;
@@ -38,20 +43,40 @@ export class CutReads {
       request.hasMetDrop = true;
       missRecord({ kind: "inode", ino, withInline: false }, "read");
     }
-    if (cut === "yes" && (request.hasMetDrop === true || kernelPages.isDropping(ino))) {
-      // After a read-ahead the kernel asks again, and that read must meet no drop.
+    const hasMetDrop = request.hasMetDrop === true || kernelPages.isDropping(ino);
+    // The request may be older than the last direct answer. Only a read-ahead can fail unnoticed.
+    const mayHaveMetAio = kernelPages.takeDirectAnswers(ino) && kernelPages.isAheadOfCut(request.pages, sizeBytes);
+    if (cut === "yes" && (hasMetDrop || mayHaveMetAio)) {
+      // After a read-ahead the kernel asks again, and nothing may disturb that read.
       this.#holdThrough(ino, null);
       throw quickError("IO", `another mount has cut inode ${ino} during this read`);
     }
     const result = read();
-    kernelPages.knowsEnd(ino);
+    if (request.pages.offsetBytes <= sizeBytes) kernelPages.knowsEnd(ino);
     this.#holdThrough(ino, result);
     return result;
   }
 
+  /** The result of a direct read, when its answer cannot void that of a read that shows a cut. */
+  whenHarmless<T>(ino: InodeNumber, result: Awaitable<T>): Awaitable<T> {
+    if (result instanceof Promise) return result.then((late) => this.whenHarmless(ino, late));
+    const { kernelPages, state } = this.#parts;
+    const wait = this.#holds.get(ino) ?? kernelPages.readBehind(ino, state.peekInode(ino)?.inode?.sizeBytes ?? Infinity);
+    if (wait !== undefined) return wait.then(() => this.whenHarmless(ino, result));
+    kernelPages.answeredDirectly(ino);
+    return result;
+  }
+
   #holdThrough(ino: InodeNumber, answer: unknown): void {
-    const end = this.#parts.leases.hold(ino, true);
-    const endLater = (): void => void this.#parts.clock.after(holdMs, end);
+    const [{ leases, clock }, ended] = [this.#parts, Promise.withResolvers<void>()];
+    const endHold = leases.hold(ino, true);
+    const end = (): void => {
+      if (this.#holds.get(ino) === ended.promise) this.#holds.delete(ino);
+      endHold();
+      ended.resolve();
+    };
+    const endLater = (): void => void clock.after(holdMs, end);
+    this.#holds.set(ino, ended.promise);
     Promise.resolve(answer).then(endLater, endLater);
   }
 }

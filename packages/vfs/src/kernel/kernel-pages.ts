@@ -54,6 +54,7 @@ interface FilePages {
   /** The largest size under an earlier lease. The kernel may still have it. */
   sizeBytesMax: number;
   isSizeUnknown: boolean;
+  hasDirectAnswers?: boolean;
 }
 
 export function allPagesOf(ino: InodeNumber): Pages {
@@ -177,6 +178,30 @@ export class KernelPages {
     const file = this.#files.get(pages.ino);
     if (endBytes - this.#pageBytes >= sizeBytes || Math.max(earlierSizeBytes, file?.sizeBytesMax ?? 0) > sizeBytes) return "yes";
     return file?.isSizeUnknown === true ? "perhaps" : "no";
+  }
+
+  /** More than one page, and the last one lies behind the end. Only a read-ahead asks for that. */
+  isAheadOfCut(pages: Pages, sizeBytes: number): boolean {
+    return pages.lengthBytes > this.#pageBytes && endOf(pages) - this.#pageBytes >= sizeBytes;
+  }
+
+  /** The answer to a read that reaches behind the end, if there is one without an answer. */
+  readBehind(ino: InodeNumber, sizeBytes: number): Promise<void> | undefined {
+    for (const [{ kind, pages }, answered] of this.#files.get(ino)?.requests ?? [])
+      if (kind === "read" && endOf(pages) > sizeBytes) return answered;
+    return undefined;
+  }
+
+  answeredDirectly(ino: InodeNumber): void {
+    this.#fileOf(ino).hasDirectAnswers = true;
+  }
+
+  /** Whether a direct read was answered since the last call. */
+  takeDirectAnswers(ino: InodeNumber): boolean {
+    const file = this.#fileOf(ino);
+    const hadSome = file.hasDirectAnswers === true;
+    file.hasDirectAnswers = false;
+    return hadSome;
   }
 
   /** For a drop that stalls. It then goes around the reads that fetch a record too. */

@@ -105,7 +105,8 @@ export class FileReads {
     if (request === null) {
       const mayCollect = this.#attempts.gate === null && !this.#mapped.areWaiting(file.ino);
       const collected = mayCollect ? this.#ranged.read(file.ino, offsetBytes, lengthBytes, wait) : null;
-      return collected?.then((result) => result ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
+      const result = collected?.then((found) => found ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
+      return this.#leases.wasGivenBack(file.ino) ? this.#cuts.whenHarmless(file.ino, result) : result;
     }
     file.hasCached = true;
     const result = this.#attempts.run(() => {
