@@ -5,8 +5,9 @@
  * invalidated since the request began, or if an AIO has ended. It then shows zeros up to its old
  * size. An AIO looks like any direct read.
  * Invariant: such a read succeeds only if it has met no drop. Until the kernel has had time for the
- * answer, the lease stays and no direct read is answered.
+ * answer, the lease stays and the answers to direct reads wait.
  */
+import { waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Leases } from "../leases/leases.ts";
@@ -24,11 +25,15 @@ export interface CutReadsParts {
 
 /** The thread that waits for the answer may need so long to get a core. */
 const holdMs = 100;
+/** Waiting AIOs can fill the queue of the kernel, and so block the read that they wait for. */
+const directWaitMsMax = 1_000;
 
 export class CutReads {
   readonly #parts: CutReadsParts;
-  /** By file: resolves at the end of its last hold. */
-  readonly #holds: Map<InodeNumber, Promise<void>> = new Map();
+  /** By file: resolves when its holds have ended. */
+  readonly #holds: Map<InodeNumber, Promise<unknown>> = new Map();
+  /** From now on nobody else may answer direct reads of the file either. */
+  onHold: (ino: InodeNumber) => void = () => undefined;
 
   constructor(parts: CutReadsParts) {
     this.#parts = parts;
@@ -44,9 +49,8 @@ export class CutReads {
       missRecord({ kind: "inode", ino, withInline: false }, "read");
     }
     const hasMetDrop = request.hasMetDrop === true || kernelPages.isDropping(ino);
-    // The request may be older than the last direct answer. Only a read-ahead can fail unnoticed.
-    const mayHaveMetAio = kernelPages.takeDirectAnswers(ino) && kernelPages.isAheadOfCut(request.pages, sizeBytes);
-    if (cut === "yes" && (hasMetDrop || mayHaveMetAio)) {
+    // An AIO may have ended before the request came. Only a read-ahead can fail unnoticed.
+    if (cut === "yes" && (kernelPages.isNewReadAhead(request.pages, sizeBytes) || hasMetDrop)) {
       // After a read-ahead the kernel asks again, and nothing may disturb that read.
       this.#holdThrough(ino, null);
       throw quickError("IO", `another mount has cut inode ${ino} during this read`);
@@ -57,26 +61,29 @@ export class CutReads {
     return result;
   }
 
+  isHolding(ino: InodeNumber): boolean {
+    return this.#holds.has(ino);
+  }
+
   /** The result of a direct read, when its answer cannot void that of a read that shows a cut. */
-  whenHarmless<T>(ino: InodeNumber, result: Awaitable<T>): Awaitable<T> {
+  whenHarmless<T>(ino: InodeNumber, result: Awaitable<T>, untilMs?: number): Awaitable<T> {
     if (result instanceof Promise) return result.then((late) => this.whenHarmless(ino, late));
-    const { kernelPages, state } = this.#parts;
+    const { kernelPages, state, clock } = this.#parts;
     const wait = this.#holds.get(ino) ?? kernelPages.readBehind(ino, state.peekInode(ino)?.inode?.sizeBytes ?? Infinity);
-    if (wait !== undefined) return wait.then(() => this.whenHarmless(ino, result));
-    kernelPages.answeredDirectly(ino);
-    return result;
+    if (wait === undefined) return result;
+    const nowMs = clock.monotonicMs();
+    const endMs = untilMs ?? nowMs + directWaitMsMax;
+    return nowMs >= endMs ? result : waitAtMost(clock, endMs - nowMs, wait).then(() => this.whenHarmless(ino, result, endMs));
   }
 
   #holdThrough(ino: InodeNumber, answer: unknown): void {
     const [{ leases, clock }, ended] = [this.#parts, Promise.withResolvers<void>()];
-    const endHold = leases.hold(ino, true);
-    const end = (): void => {
-      if (this.#holds.get(ino) === ended.promise) this.#holds.delete(ino);
-      endHold();
-      ended.resolve();
-    };
-    const endLater = (): void => void clock.after(holdMs, end);
-    this.#holds.set(ino, ended.promise);
+    const endLater = (): void => void clock.after(holdMs, ended.resolve);
+    const all: Promise<unknown> = Promise.all([this.#holds.get(ino), ended.promise.then(leases.hold(ino, true))]).then(
+      () => this.#holds.get(ino) === all && this.#holds.delete(ino),
+    );
+    this.#holds.set(ino, all);
+    this.onHold(ino);
     Promise.resolve(answer).then(endLater, endLater);
   }
 }

@@ -54,7 +54,8 @@ interface FilePages {
   /** The largest size under an earlier lease. The kernel may still have it. */
   sizeBytesMax: number;
   isSizeUnknown: boolean;
-  hasDirectAnswers?: boolean;
+  /** The reads that `isNewReadAhead` has found since the last drop. */
+  aheadOfCut?: Pages[] | undefined;
 }
 
 export function allPagesOf(ino: InodeNumber): Pages {
@@ -180,9 +181,16 @@ export class KernelPages {
     return file?.isSizeUnknown === true ? "perhaps" : "no";
   }
 
-  /** More than one page, and the last one lies behind the end. Only a read-ahead asks for that. */
-  isAheadOfCut(pages: Pages, sizeBytes: number): boolean {
-    return pages.lengthBytes > this.#pageBytes && endOf(pages) - this.#pageBytes >= sizeBytes;
+  /**
+   * Whether the read has several pages, of which the last lies behind the end. The kernel repeats
+   * a failed one in parts, which are large if its pages are. These do not count.
+   */
+  isNewReadAhead(pages: Pages, sizeBytes: number): boolean {
+    if (pages.lengthBytes <= this.#pageBytes || endOf(pages) - this.#pageBytes < sizeBytes) return false;
+    const earlier = (this.#fileOf(pages.ino).aheadOfCut ??= []);
+    if (earlier.some((one) => overlap(one, pages))) return false;
+    earlier.push(pages);
+    return true;
   }
 
   /** The answer to a read that reaches behind the end, if there is one without an answer. */
@@ -190,18 +198,6 @@ export class KernelPages {
     for (const [{ kind, pages }, answered] of this.#files.get(ino)?.requests ?? [])
       if (kind === "read" && endOf(pages) > sizeBytes) return answered;
     return undefined;
-  }
-
-  answeredDirectly(ino: InodeNumber): void {
-    this.#fileOf(ino).hasDirectAnswers = true;
-  }
-
-  /** Whether a direct read was answered since the last call. */
-  takeDirectAnswers(ino: InodeNumber): boolean {
-    const file = this.#fileOf(ino);
-    const hadSome = file.hasDirectAnswers === true;
-    file.hasDirectAnswers = false;
-    return hadSome;
   }
 
   /** For a drop that stalls. It then goes around the reads that fetch a record too. */
@@ -216,6 +212,7 @@ export class KernelPages {
   drop(pages: Pages): Promise<void> {
     const file = this.#fileOf(pages.ino);
     file.refilled ??= { beginBytes: Infinity, endBytes: 0 };
+    file.aheadOfCut = undefined;
     return this.#drop(file, pages, false);
   }
 

@@ -53,7 +53,7 @@ export class FileReads {
   readonly #runs: WriteRuns;
   readonly #ranged: RangedContent;
   readonly #kernelPages: KernelPages;
-  readonly #cuts: CutReads;
+  readonly cuts: CutReads;
   readonly #leases: Leases;
   readonly #atimes: AccessTimes;
   readonly #mapped: MappedWrites;
@@ -73,7 +73,7 @@ export class FileReads {
     this.#runs = parts.runs;
     this.#ranged = parts.ranged;
     this.#kernelPages = parts.kernelPages;
-    this.#cuts = new CutReads(parts);
+    this.cuts = new CutReads(parts);
     this.#leases = parts.leases;
     this.#atimes = parts.atimes;
     this.#mapped = parts.mapped;
@@ -95,7 +95,7 @@ export class FileReads {
       const result = this.#leases.runForPages(file.ino, false, () => {
         const { sizeBytes } = openInodeOf(this.#state, file.ino);
         const read = (): Awaitable<ReadResult> => this.readAt(file, offsetBytes, lengthBytes, wait);
-        return mayShowZeros && request !== null ? this.#cuts.run(request, sizeBytes, earlierSizeBytes, read) : read();
+        return mayShowZeros && request !== null ? this.cuts.run(request, sizeBytes, earlierSizeBytes, read) : read();
       });
       if (request === null) return result;
       request.hasRun = true;
@@ -106,7 +106,7 @@ export class FileReads {
       const mayCollect = this.#attempts.gate === null && !this.#mapped.areWaiting(file.ino);
       const collected = mayCollect ? this.#ranged.read(file.ino, offsetBytes, lengthBytes, wait) : null;
       const result = collected?.then((found) => found ?? this.#attempts.run(step)) ?? this.#attempts.run(step);
-      return this.#leases.wasGivenBack(file.ino) ? this.#cuts.whenHarmless(file.ino, result) : result;
+      return this.#leases.wasGivenBack(file.ino) ? this.cuts.whenHarmless(file.ino, result) : result;
     }
     file.hasCached = true;
     const result = this.#attempts.run(() => {

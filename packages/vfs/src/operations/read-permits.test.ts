@@ -6,14 +6,15 @@ import { Entries } from "../kernel/entries.ts";
 import { ReadPermits } from "./read-permits.ts";
 import type { ReadPermitsParts } from "./read-permits.ts";
 
-test("only after a cached read of the handle, and never beside a writer or during a recall", () => {
+test("only after a cached read of the handle, and never beside a writer, during a recall or a cut", () => {
   const [ino, entries, events] = [inodeNumber(1, 7), new Entries({} as never, { kernelOwnsTimes: false }), [] as unknown[]];
   let [isRecalled, isOpen, renew] = [false, true, (): void => undefined];
+  const cuts = { isHolding: () => false, onHold: (_ino: number): void => undefined };
   const permits = new ReadPermits({
     state: { watchInodes: () => undefined, peekInode: () => ({ ino, seq: 0, inode: { sizeBytes: 9 } }) },
     attempts: { gate: null },
     leases: { isHeld: () => true, isRecalled: () => isRecalled },
-    content: { atimes: { isDue: () => false } },
+    content: { atimes: { isDue: () => false }, reads: { cuts } },
     entries,
     readsPlainly: () => isOpen,
   } as unknown as ReadPermitsParts);
@@ -35,7 +36,10 @@ test("only after a cached read of the handle, and never beside a writer or durin
   renew();
   isRecalled = true;
   renew();
-  [isRecalled, isOpen] = [false, false];
+  [isRecalled, cuts.isHolding] = [false, () => true];
+  cuts.onHold(ino);
   renew();
-  expect(events).toEqual([false, true, ino, false, true]);
+  [cuts.isHolding, isOpen] = [() => false, false];
+  renew();
+  expect(events).toEqual([false, true, ino, false, true, ino]);
 });

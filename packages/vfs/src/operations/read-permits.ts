@@ -2,9 +2,9 @@
  * Lets somebody else answer the reads of a handle, for a short time.
  *
  * Invariant: a permit is revoked in the synchronous step in which the record of its inode changes
- * or goes, in which a lock on it is lost, or in which it gets a writer. The record goes before its
- * lease does. The taker itself ends a permit when the leases run out, and fills no more pages once
- * the kernel is told to forget the file.
+ * or goes, in which a lock on it is lost, in which it gets a writer, or in which a read shows a
+ * cut. The record goes before its lease does. The taker itself ends a permit when the leases run
+ * out, and fills no more pages once the kernel is told to forget the file.
  */
 import type { InodeNumber } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -40,7 +40,7 @@ export interface ReadPermitsParts {
   readonly state: PartialState;
   readonly attempts: Pick<Attempts, "gate">;
   readonly leases: Pick<Leases, "isHeld" | "isRecalled">;
-  readonly content: Pick<FileContent, "atimes">;
+  readonly content: Pick<FileContent, "atimes" | "reads">;
   readonly entries: Pick<Entries, "isOpenForWriting" | "onWriter">;
   readonly load: LoadMeter;
   /** The handle is open, has lost no lock, and does not read through a cache on a disk. */
@@ -54,7 +54,7 @@ export class ReadPermits {
   constructor(parts: ReadPermitsParts) {
     this.#parts = parts;
     parts.state.watchInodes((ino) => this.taker?.revoke(ino));
-    parts.entries.onWriter = (ino) => this.taker?.revoke(ino);
+    parts.entries.onWriter = parts.content.reads.cuts.onHold = (ino) => this.taker?.revoke(ino);
   }
 
   /** The handle has begun a read, now or earlier. */
@@ -63,7 +63,7 @@ export class ReadPermits {
     const { state, attempts, leases, content, entries, load, readsPlainly } = this.#parts;
     const version = state.peekInode(ino);
     if (!version?.inode || this.taker?.wants(version) !== true || !readsPlainly(file)) return;
-    if (attempts.gate !== null || !leases.isHeld(ino) || leases.isRecalled(ino)) return;
+    if (attempts.gate !== null || !leases.isHeld(ino) || leases.isRecalled(ino) || content.reads.cuts.isHolding(ino)) return;
     if ((flags & openNoAtime) === 0 && content.atimes.isDue(version.inode)) return;
     const count = (lengthBytes: number): void => load.counting?.reading(caller, ino, { lengthBytes, parts: [], release: () => undefined });
     const fillsPages = hasCached === true && !entries.isOpenForWriting(ino);
