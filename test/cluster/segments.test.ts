@@ -78,7 +78,7 @@ describe.skipIf(reason !== null)("three servers with two drives each", () => {
         expect(await wrongNow(cluster, files, `without-serving-${round}`)).toEqual([]);
         await files.write(mount.path, `two-${round}`);
         await cluster.restart(gone);
-        await cluster.until((nodes) => nodes.every(({ state }) => state === "NODE_UP"));
+        await cluster.untilOneMayFail();
       }
       const serving = await cluster.serving();
       const other = cluster.nodes.find((node) => node !== serving) ?? expect.unreachable("there are three nodes");
