@@ -75,7 +75,12 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   getAttributes(ino: InodeNumber, isExact = true, isForRights?: () => boolean): Awaitable<Entry> {
-    return this.tree.getAttributes(ino, isExact, isForRights);
+    const [onSize, found] = [this.kernelPages.asksForSize(ino), this.tree.getAttributes(ino, isExact, isForRights)];
+    if (onSize === null) return found;
+    return andThen(found, (entry) => {
+      onSize(entry.attributes.sizeBytes);
+      return entry;
+    });
   }
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {

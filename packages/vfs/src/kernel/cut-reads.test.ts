@@ -3,7 +3,7 @@ import type { InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { CutReads } from "./cut-reads.ts";
-import { KernelPages } from "./kernel-pages.ts";
+import { allPagesOf, KernelPages } from "./kernel-pages.ts";
 import type { PageRequest } from "./kernel-pages.ts";
 
 const [ino, pageBytes, sizeBytes] = [5 as InodeNumber, 4096, 70_000];
@@ -37,6 +37,18 @@ test("each read-ahead fails, and its repetition does not", () => {
   expect(() => read(24, 4)).toThrow("has cut");
   expect(() => read(16, 4)).toThrow("has cut");
   expect([read(16, 4), read(17, 1)]).toEqual(["short", "short"]);
+});
+
+test.each([
+  ["no", "short"],
+  ["a", "has cut"],
+])("the last page beside a drop, after a stat that has met %s drop: %s", async (drop, result) => {
+  const { kernelPages, read } = open();
+  const onSize = kernelPages.asksForSize(ino);
+  if (drop === "a") await kernelPages.drop(allPagesOf(ino));
+  onSize?.(sizeBytes);
+  void kernelPages.drop(allPagesOf(ino));
+  expect(await Promise.try(() => read(17, 1)).catch(String)).toContain(result);
 });
 
 test("a direct answer waits for the hold that ends last", async () => {

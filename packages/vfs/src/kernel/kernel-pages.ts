@@ -47,6 +47,7 @@ interface FilePages {
   /** Invalidations that have not ended. One that hangs can outlast its drop. */
   toldCount: number;
   fillCount: number;
+  dropCount: number;
   /** `fillCount` at the begin of the last drop of all pages that has ended. */
   droppedCount: number;
   /** What was read since the first drop after the last write. Null without such a drop. */
@@ -86,7 +87,7 @@ export class KernelPages {
   #fileOf(ino: InodeNumber): FilePages {
     const known = this.#files.get(ino);
     if (known !== undefined) return known;
-    const counts = { toldCount: 0, fillCount: 0, droppedCount: 0, sizeBytesMax: 0 };
+    const counts = { toldCount: 0, fillCount: 0, dropCount: 0, droppedCount: 0, sizeBytesMax: 0 };
     const file: FilePages = { requests: new Map(), drops: new Set(), refilled: null, isSizeUnknown: false, ...counts };
     this.#files.set(ino, file);
     return file;
@@ -162,6 +163,19 @@ export class KernelPages {
     const file = this.#fileOf(ino);
     if (sizeBytes === Infinity) file.isSizeUnknown = true;
     else file.sizeBytesMax = Math.max(file.sizeBytesMax, sizeBytes);
+  }
+
+  /**
+   * The kernel asks for the attributes. Call the result with the size in the answer. It takes that
+   * unless a drop comes in between, also one just before the request. Null if it does not matter.
+   */
+  asksForSize(ino: InodeNumber): ((sizeBytes: number) => void) | null {
+    const file = this.#files.size === 0 ? undefined : this.#files.get(ino);
+    if (file === undefined || file.sizeBytesMax === 0 || file.drops.size > 0) return null;
+    const { dropCount } = file;
+    return (sizeBytes) => {
+      if (file.dropCount === dropCount && file.sizeBytesMax > sizeBytes) Object.assign(file, { sizeBytesMax: 0, isSizeUnknown: true });
+    };
   }
 
   /** A short answer has told the kernel where the file ends. */
@@ -241,6 +255,7 @@ export class KernelPages {
 
   async #drop(file: FilePages, pages: Pages, passesReads: boolean): Promise<void> {
     const { fillCount } = file;
+    file.dropCount++;
     const isAll = pages.offsetBytes === 0 && pages.lengthBytes === 0;
     const isInTheWay = ({ kind, hasRun, isFetching, pages: held }: PageRequest): boolean =>
       (kind === "write" || (kind === "read" && (passesReads || !(hasRun || isFetching === true)))) && overlap(this.#whole(held), pages);
