@@ -86,7 +86,11 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
     this.load.counting?.onFile(caller, ino);
     if (change.sizeBytes !== undefined && change.handle !== undefined) this.sizes.grown(ino);
-    const set = (): Awaitable<Entry> => this.tree.setAttributes(ino, change, caller);
+    const set = (): Awaitable<Entry> =>
+      andThen(this.tree.setAttributes(ino, change, caller), (entry) => {
+        if (change.sizeBytes !== undefined && this.references.isOpen(ino)) this.kernelPages.knowsEnd(ino);
+        return entry;
+      });
     const mayBlockDrop = change.sizeBytes !== undefined && this.onInvalidate !== null && this.entries.isOpenForWriting(ino);
     return this.content.mapped.after(ino, () => (mayBlockDrop ? this.content.truncating(ino, set) : set()));
   }

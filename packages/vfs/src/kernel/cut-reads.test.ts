@@ -1,7 +1,7 @@
 /** Nothing voids the answer to a read that shows a cut, and nothing waits for it without an end. */
 import type { InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { CutReads } from "./cut-reads.ts";
 import { allPagesOf, KernelPages } from "./kernel-pages.ts";
 import type { PageRequest } from "./kernel-pages.ts";
@@ -21,11 +21,12 @@ function open() {
     cuts.run(requestOf(first, count), sizeBytes, sizeBytes, () => answer);
   const directWaitMs = async (): Promise<number> => {
     const [beginMs, direct] = [clock.monotonicMs(), { isAnswered: false }];
-    void Promise.resolve(cuts.whenHarmless(ino, 0)).then(() => (direct.isAnswered = true));
+    const answered = Promise.resolve(cuts.whenHarmless(ino, 0)).then(() => (direct.isAnswered = true));
     for (let step = 0; step < 500; step++, clock.advance(10)) {
       await new Promise(setImmediate);
       if (direct.isAnswered) break;
     }
+    await answered;
     return clock.monotonicMs() - beginMs;
   };
   kernelPages.mayKeepSize(ino, 200_000);
@@ -47,8 +48,19 @@ test.each([
   const onSize = kernelPages.asksForSize(ino);
   if (drop === "a") await kernelPages.drop(allPagesOf(ino));
   onSize?.(sizeBytes);
-  void kernelPages.drop(allPagesOf(ino));
+  const dropped = kernelPages.drop(allPagesOf(ino));
   expect(await Promise.try(() => read(17, 1)).catch(String)).toContain(result);
+  await dropped;
+});
+
+test("a write is read back beside a drop, and its last page does not stay", async () => {
+  const { kernelPages, read } = open();
+  kernelPages.filled({ kind: "write", pages: { ...allPagesOf(ino), offsetBytes: 60_000, lengthBytes: 10_000 } });
+  const dropped = kernelPages.drop(allPagesOf(ino));
+  const drop = vi.spyOn(kernelPages, "drop");
+  expect(await read(17, 1)).toBe("short");
+  expect(drop.mock.calls).toEqual([[requestOf(17, 1).pages]]);
+  await dropped;
 });
 
 test("a direct answer waits for the hold that ends last", async () => {

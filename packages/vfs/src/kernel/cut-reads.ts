@@ -4,8 +4,8 @@
  * The kernel lowers its size when such a read comes back short. But it ignores that if the file was
  * invalidated since the request began, or if an AIO has ended. It then shows zeros up to its old
  * size. An AIO looks like any direct read.
- * Invariant: such a read succeeds only if it has met no drop. Until the kernel has had time for the
- * answer, the lease stays and the answers to direct reads wait.
+ * Invariant: such a read succeeds only if it has met no drop, or reads a write back. Until the
+ * kernel has had time for the answer, the lease stays and the answers to direct reads wait.
  */
 import { waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
@@ -49,6 +49,7 @@ export class CutReads {
       missRecord({ kind: "inode", ino, withInline: false }, "read");
     }
     const hasMetDrop = request.hasMetDrop === true || kernelPages.isDropping(ino);
+    if (cut === "yes" && hasMetDrop && kernelPages.isEndOfLastWrite(request.pages)) return this.#readOnce(request, read);
     // An AIO may have ended before the request came. Only a read-ahead can fail unnoticed.
     if (cut === "yes" && (kernelPages.isNewReadAhead(request.pages, sizeBytes) || hasMetDrop)) {
       // After a read-ahead the kernel asks again, and nothing may disturb that read.
@@ -58,6 +59,16 @@ export class CutReads {
     const result = read();
     if (request.pages.offsetBytes <= sizeBytes) kernelPages.knowsEnd(ino);
     this.#holdThrough(ino, result);
+    return result;
+  }
+
+  /**
+   * A program reads back what it has written, and would take a failure for the end of the file. The
+   * kernel keeps its old size, so the page must not stay.
+   */
+  #readOnce<T>({ pages }: PageRequest, read: () => Awaitable<T>): Awaitable<T> {
+    const [result, drop] = [read(), (): Promise<void> => this.#parts.kernelPages.drop(pages)];
+    void Promise.resolve(result).then(drop, drop);
     return result;
   }
 

@@ -48,6 +48,8 @@ interface FilePages {
   toldCount: number;
   fillCount: number;
   dropCount: number;
+  /** Of the last write through the page cache. */
+  writtenEndBytes?: number;
   /** `fillCount` at the begin of the last drop of all pages that has ended. */
   droppedCount: number;
   /** What was read since the first drop after the last write. Null without such a drop. */
@@ -112,6 +114,7 @@ export class KernelPages {
   filled({ kind, pages }: Pick<PageRequest, "kind" | "pages">): void {
     const file = this.#fileOf(pages.ino);
     file.fillCount++;
+    if (kind === "write") file.writtenEndBytes = endOf(pages);
     if (kind !== "read" || file.refilled === null) return;
     file.refilled.beginBytes = Math.min(file.refilled.beginBytes, pages.offsetBytes);
     file.refilled.endBytes = Math.max(file.refilled.endBytes, endOf(pages));
@@ -178,7 +181,7 @@ export class KernelPages {
     };
   }
 
-  /** A short answer has told the kernel where the file ends. */
+  /** A short answer or its own truncate has told the kernel where the file ends. */
   knowsEnd(ino: InodeNumber): void {
     Object.assign(this.#fileOf(ino), { sizeBytesMax: 0, isSizeUnknown: false });
   }
@@ -205,6 +208,12 @@ export class KernelPages {
     if (earlier.some((one) => overlap(one, pages))) return false;
     earlier.push(pages);
     return true;
+  }
+
+  /** Such a write leaves its last page not valid, and the kernel reads that page by itself. */
+  isEndOfLastWrite({ ino, offsetBytes, lengthBytes }: Pages): boolean {
+    const endBytes = this.#files.get(ino)?.writtenEndBytes ?? 0;
+    return lengthBytes === this.#pageBytes && offsetBytes < endBytes && endBytes < offsetBytes + lengthBytes;
   }
 
   /** The answer to a read that reaches behind the end, if there is one without an answer. */
