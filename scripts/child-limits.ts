@@ -7,8 +7,9 @@ import type { ChildProcess } from "node:child_process";
 import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
 
+const isLongRun = process.env["CFS_LONG"] === "1" || ["CFS_CRASH_ROUNDS", "CFS_CHECK_SECONDS"].some((name) => name in process.env);
 /** Longer than any test file runs, so it only ends a hang. */
-const limitMs = process.env["CFS_LONG"] === "1" || "CFS_CRASH_ROUNDS" in process.env ? 12 * 3_600_000 : 1_800_000;
+const limitMs = isLongRun ? 12 * 3_600_000 : 1_800_000;
 const mark = Symbol.for("cfs.childLimits");
 
 type Call = (...words: unknown[]) => unknown;
