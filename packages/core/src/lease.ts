@@ -15,7 +15,7 @@ export type LeaseMode = "none" | "read" | "shared" | "write";
  * The lease that a fetched record comes with. `held`: the mount has one, and no command of it that
  * is on its way can have changed the record; so the answer does not wait for these. The same holds
  * for `readAhead` and `writeAhead`, which ask for a lease. `ifFree` is `readAhead` for an inode,
- * but fails with BUSY instead of a recall. It needs `sharesWork`.
+ * but fails with BUSY instead of a recall. Only mounts of 0.4.0 send it.
  */
 export type RecordLease = "held" | "read" | "write" | "readAhead" | "writeAhead" | "ifFree";
 

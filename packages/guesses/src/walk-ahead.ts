@@ -1,7 +1,7 @@
 /**
  * When a program lists a directory that the last listings have named, the mount fetches the next
- * ones of a depth-first walk (`du`, `find`, `rm -r`). No other mount has to give a lease back for
- * that.
+ * ones of a depth-first walk (`du`, `find`, `rm -r`). This is the read-ahead of listings: it
+ * fetches only directories whose lease the mount has.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import { runAside } from "./aside.ts";
@@ -16,11 +16,8 @@ interface Listed {
 
 export interface WalkAheadParts {
   readonly clock: Clock;
-  readonly entryCountOf: (directory: InodeNumber) => number | undefined;
   /** The mount has an uncontested lease on the directory, and does not know all its names. */
   readonly lacksNames: (directory: InodeNumber) => boolean;
-  /** Takes the inode in, unless another mount writes it. */
-  readonly takeInode: (directory: InodeNumber) => Promise<void>;
   /** Takes the entries in, and returns them. Null if they cannot be had at once. */
   readonly takeEntries: (directory: InodeNumber, entryCount: number) => Promise<readonly Listed[] | null>;
 }
@@ -28,8 +25,7 @@ export interface WalkAheadParts {
 /** A directory that a listing has named, and that nobody has listed yet. */
 interface Expected {
   readonly ino: InodeNumber;
-  /** Null: the listing has not shown its inode, as a rule because another node serves it. */
-  entryCount: number | null;
+  readonly entryCount: number;
   isAsked: boolean;
 }
 
@@ -45,7 +41,6 @@ export class WalkAhead {
   /** The directory that the walk needs first is the last one. */
   #stack: Expected[] = [];
   readonly #inFlight: Set<InodeNumber> = new Set();
-  #openingCount = 0;
   #listedMs = 0;
   /** Expected directories that this walk has listed. */
   #hitCount = 0;
@@ -72,7 +67,7 @@ export class WalkAhead {
     if (!guesses.areOn) return;
     const below: Expected[] = [];
     for (const { ino, kind, inode } of entries) {
-      if (kind === "directory" && inode?.entryCount !== 0) below.push({ ino, entryCount: inode?.entryCount ?? null, isAsked: false });
+      if (kind === "directory" && inode !== null && inode.entryCount > 0) below.push({ ino, entryCount: inode.entryCount, isAsked: false });
     }
     if (below.length === 0 || this.#stack.length + below.length > rememberedMax) return;
     const at = this.#stack.findLastIndex((one) => one.ino === parent);
@@ -83,35 +78,18 @@ export class WalkAhead {
     if (this.#hitCount === 0) return;
     let entryCount = 0;
     for (const next of this.#stack.slice(-windowDirectories).toReversed()) {
-      if ((next.entryCount ?? 0) > entriesMax) continue;
-      entryCount += next.entryCount ?? 0;
+      if (next.entryCount > entriesMax) continue;
+      entryCount += next.entryCount;
       if (entryCount > this.#windowEntries || this.#inFlight.size >= batchDirectories) return;
-      if (!next.isAsked && next.entryCount === null) {
-        if (this.#openingCount >= batchDirectories) continue;
-        this.#open(next);
-      } else if (!next.isAsked && !this.#inFlight.has(next.ino) && this.#parts.lacksNames(next.ino)) runAside(this.#fetch(next));
+      if (!next.isAsked && !this.#inFlight.has(next.ino) && this.#parts.lacksNames(next.ino)) runAside(this.#fetch(next));
       next.isAsked = true;
     }
-  }
-
-  /** The first request to a shard needs a connection and a commit. The walk goes on meanwhile. */
-  #open(next: Expected): void {
-    const { entryCountOf, takeInode } = this.#parts;
-    const end = (): void => {
-      this.#openingCount--;
-      const entryCount = entryCountOf(next.ino);
-      if (entryCount === undefined) return;
-      [next.entryCount, next.isAsked] = [entryCount, false];
-      this.#fetchBatch();
-    };
-    this.#openingCount++;
-    takeInode(next.ino).then(end, end);
   }
 
   async #fetch({ ino, entryCount }: Expected): Promise<void> {
     this.#inFlight.add(ino);
     // After an error the listing asks by itself, and reports what it gets.
-    const entries = await this.#parts.takeEntries(ino, entryCount ?? 0).catch(() => null);
+    const entries = await this.#parts.takeEntries(ino, entryCount).catch(() => null);
     this.#inFlight.delete(ino);
     if (entries === null) return;
     this.learned(ino, entries);

@@ -56,10 +56,9 @@ export class Fetcher {
     this.#state = state;
     this.#durability = durability;
     this.#leases = leases;
-    const entryCountOf = (directory: InodeNumber): number | undefined => state.peekInode(directory)?.inode?.entryCount;
     this.prefetch = new DirectoryPrefetch({
       clock,
-      entryCountOf,
+      entryCountOf: (directory) => state.peekInode(directory)?.inode?.entryCount,
       roomFor: (entryCount, withInline) => roomFor(budgets, state.held, entryCount, withInline),
       takeIn: async (directory, cookie, entryCount, withInline) => {
         // A guess recalls nothing.
@@ -71,9 +70,7 @@ export class Fetcher {
     this.walk = new WalkAhead(
       {
         clock,
-        entryCountOf,
         lacksNames: (ino) => leases.isHeld(ino) && !leases.isContested(ino) && state.directory(ino)?.isComplete !== true,
-        takeInode: (ino) => this.#inodeAhead(ino),
         takeEntries: async (ino, entryCount) => {
           const page = await this.#pageAhead(ino, entryCount);
           return page !== null && this.learnPage(ino, page) ? page.entries : null;
@@ -138,16 +135,6 @@ export class Fetcher {
     const question = this.#askSettled();
     const page = await this.#remote.fetchFirstPage(parent, entryCount);
     return page && { question, entries: page.entries.map((entry) => this.#trueEntry(entry, question)), isEnd: page.isEnd };
-  }
-
-  /** A directory that nobody waits for yet, without a recall. Fails if another mount writes it. */
-  async #inodeAhead(ino: InodeNumber): Promise<void> {
-    if (this.#state.peekInode(ino) !== undefined) return;
-    if (this.#remote.sharesWork !== true || this.#remote.dark?.has(ino) === true || this.#state.inUse(ino)?.length !== 0) return;
-    const question = this.#askSettled();
-    const inode = await this.#remote.fetchInode(ino, false, "ifFree");
-    if (this.mayTake(question, ino)) this.#state.learnInode(ino, inode, question.seq);
-    this.#state.settle();
   }
 
   /** Resolves when the server of the directory has applied its commands up to the result. */

@@ -53,23 +53,3 @@ test("mounts that answer each other through one file wait only until a turn is i
   expect(timers).toBeLessThanOrEqual(0.5);
   expect(simulatedMs, "a whole turn has 50 ms").toBeLessThan(10);
 });
-
-test("the walk of a new mount opens the shards of a tree side by side", async () => {
-  const bed = await WaitBed.open({ mountCount: 3, serverCount: 6, shardCount: 48 });
-  const maker = bed.kernel(0);
-  await bed.run(async () => {
-    await makeTree(maker, "top");
-    await maker.syncAll();
-    await maker.mounted.session.close();
-  });
-  const { session } = bed.kernel(1).mounted;
-  Object.defineProperty(session, "sharesWork", { get: () => false, set: () => {} });
-  const inTurn = await walkTree(bed, bed.kernel(1), "top", "stat");
-  await bed.run(() =>
-    bed
-      .kernel(1)
-      .syncAll()
-      .then(() => session.close()),
-  );
-  expect((await walkTree(bed, bed.kernel(2), "top", "stat")).commits).toBeLessThanOrEqual(inTurn.commits / 2);
-});
