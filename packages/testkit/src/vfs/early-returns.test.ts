@@ -75,3 +75,17 @@ test("a walk recalls no directory that it does not enter", () =>
     await expect(other.remote.fetchInode(passed, false, "ifFree")).rejects.toMatchObject({ code: "BUSY" });
     expect(held(one, passed)).toBe("write");
   }));
+
+test("of the leases that go back together, the kernel hears only of the files that it knows", () =>
+  withTwo(async (one, other) => {
+    const [known, forgotten] = await makeFiles(one, 2);
+    await other.make("neighbour");
+    one.vfs.forget(forgotten, 1);
+    const told = [];
+    one.vfs.onInvalidate = (what, forgot) => (told.push(what.ino), forgot?.());
+    expect(held(one, forgotten)).toBe("read");
+    await one.vfs.leases.giveBack([known, forgotten]);
+    await turn();
+    expect([told.includes(known), told.includes(forgotten)]).toEqual([true, false]);
+    expect([held(one, known), held(one, forgotten)]).toEqual(["none", "none"]);
+  }));
