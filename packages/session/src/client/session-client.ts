@@ -240,7 +240,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       case "leaving":
         return this.#leave(lane);
       case "flush":
-        return void this.#lanes?.flush(message, () => this.#submitAll());
+        return void this.#lanes?.flush(message, () => this.#submitAll(message.holds));
       case "goOn":
         return this.#lanes?.goOn();
       case "askLoad":
@@ -277,9 +277,12 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.onLeaving().then(settle, settle);
   }
 
-  /** False if late changes are still to be redone. */
-  async #submitAll(): Promise<boolean> {
-    await Promise.allSettled([this.onFlush()]);
+  /**
+   * False if late changes are still to be redone. Only the round that holds nobody collects the
+   * kernel's pages: a locked page can wait for a lease, and a mount that holds releases none.
+   */
+  async #submitAll(isHoldingRound: boolean): Promise<boolean> {
+    if (!isHoldingRound) await Promise.allSettled([this.onFlush()]);
     return this.#stream.inOrder() !== null && !this.#claims.isResuming && !this.hasLate;
   }
 
