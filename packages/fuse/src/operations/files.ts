@@ -151,22 +151,25 @@ function write(context: Context, request: Request): void {
   const isDirect = (request.u32(20) & directLockOwner) !== 0;
   let options = writeOptions(context, request);
   if (options.fromPageCache) data = context.unreturnedWrites.applyTo(ino, offsetBytes, data);
+  const hasAppendFlag = (request.u32(32) & openFlag.append) !== 0;
   let appends = false;
   // The kernel chooses the offset of an append. Where another mount writes too, it may not know the end.
-  if (!options.fromPageCache && (context.vfs.isShared(ino) || context.sizes.mayBeTooLarge(ino))) {
-    appends = (request.u32(32) & openFlag.append) !== 0;
-    const callAppends = (): boolean => (appends = appendsByCall(request.pid) ?? appends);
+  const isShared = !options.fromPageCache && (context.vfs.isShared(ino) || context.sizes.mayBeTooLarge(ino));
+  // A file can become shared while the write waits. A mount with a write-back cache is alone.
+  if (isShared || !(options.fromPageCache || context.hasWritebackCache)) {
+    let ofCall: boolean | undefined;
+    const callAppends = (): boolean => (appends = ofCall ??= appendsByCall(request.pid) ?? hasAppendFlag);
+    appends = isShared && hasAppendFlag;
     options = { ...options, appends, callAppends, mayContinue: mayContinue(context, offsetBytes, data.length, isDirect) };
   }
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
-  if (options.fillsPages === true && (request.u32(32) & openFlag.append) !== 0) context.sizes.appendsThroughCache(ino);
+  if (options.fillsPages === true && hasAppendFlag) context.sizes.appendsThroughCache(ino);
   if (isDirect && !context.hasWritebackCache) context.sizes.writesDirectly(ino, request.pid);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
   if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
   // The kernel writes no byte behind its size back, so an append needs none of this.
-  if (isDirect && seen instanceof Promise && !appends && (request.u32(32) & openFlag.append) === 0)
-    context.unreturnedWrites.add(ino, offsetBytes, data, seen);
+  if (isDirect && seen instanceof Promise && !appends && !hasAppendFlag) context.unreturnedWrites.add(ino, offsetBytes, data, seen);
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;

@@ -166,9 +166,8 @@ export class FileContent {
 
   #write(file: FileHandle, request: PageRequest, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     const [{ pages, kind }, space] = [request, newQuestion()];
-    const appends = this.#appends(file, pages, options);
+    let appends = this.#appends(file, pages, options);
     const origin = kind === "writeBack" ? this.latePages.originOf(file.ino) : null;
-    const mayContinue = appends && options.mayContinue === true;
     let bytes = data;
     let isRanged = false;
     /** Pages that the write leaves wrong. */
@@ -179,6 +178,7 @@ export class FileContent {
       this.mapped.mustBeStored(pages);
       // It has waited through an outage. A drop waits for it, so it may not ask for lost+found.
       if (this.latePages.conflicts(origin)) throw quickError("IO", `another mount has changed inode ${file.ino} during an outage`);
+      const mayContinue = appends && options.mayContinue === true;
       if (mayContinue && this.#leases.isLeaving(file.ino)) missRecord({ kind: "inode", ino: file.ino, withInline: false }, "write");
       isRanged = !appends && this.#ranged.write(file, pages.offsetBytes, bytes, options, space);
       const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
@@ -195,6 +195,8 @@ export class FileContent {
       return bytes.length;
     };
     const changed = this.#commands.change(() => this.#leases.runForPages(file.ino, kind === "writeBack", step));
+    // While it waits, another mount can take the file and move its end.
+    if (!request.hasRun) appends = options.callAppends?.() ?? appends;
     const mustBeAccepted = (isRanged || !request.hasRun) && this.#ranged.isSpaceShort;
     let written = mustBeAccepted ? this.#ranged.whenAccepted(file.ino, changed, () => isRanged) : changed;
     if (wrong === null && !(written instanceof Promise)) return written;
