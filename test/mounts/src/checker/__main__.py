@@ -115,6 +115,8 @@ class Process:
                 is_rested = file.plan.random() < 0.5 and later >= REST_ROUNDS
                 if is_rested == (later > number) and self.rank == file.writers[0]:
                     self.does("make", file)
+                    if "/new" in file.name:
+                        os.mkdir(os.path.dirname(f"{self.top}/{file.name}"))
                     with open(f"{self.top}/{file.name}", "xb") as made:
                         made.write(file.first_content())
 
@@ -159,6 +161,8 @@ class Process:
             for file in files:
                 self.does("unlink", file)
                 os.unlink(f"{self.top}/{file.name}")
+                if "/new" in file.name:
+                    os.rmdir(os.path.dirname(f"{self.top}/{file.name}"))
             run.end_round(number)
         wait()
 

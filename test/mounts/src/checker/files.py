@@ -287,7 +287,10 @@ class Log(SharedFile):
 
 
 def plan_files(number, plan, run):
-    """The files of a round. The kinds take turns, so that a short run has them all."""
+    """The files of a round. The kinds take turns, so that a short run has them all.
+
+    Every other file has a new directory, and so a slot that no mount has had to share yet.
+    """
     kinds = [
         lambda name: Table(f"{name}.table", plan, run),
         lambda name: Log(f"{name}.log", plan, run),
@@ -297,4 +300,5 @@ def plan_files(number, plan, run):
         lambda name: Table(f"tight/{name}.blocks", plan, run, is_direct=True, is_tight=True),
         lambda name: Log(f"{name}.log", plan, run),
     ]
-    return [kinds[(3 * number + place) % len(kinds)](f"{number}-{place}") for place in range(3)]
+    names = [f"{number}-{place}" + "/new" * ((number + place) % 2) for place in range(3)]
+    return [kinds[(3 * number + place) % len(kinds)](name) for place, name in enumerate(names)]
