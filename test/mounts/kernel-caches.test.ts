@@ -52,6 +52,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["a follower of a log reads no zeros", "tail", 400],
     ["nor beside slow programs that poll its size", "polled", 10],
     ["nor misplaced lines, if F_SETFL has set O_APPEND", "setfl", 200],
+    ["also if the first such append stalls", "first-append", 3],
     ["a read that meets a cut gets no zeros", "cut", 300],
     ["nor one that meets a recall long after the cut", "cut-at-rest", 50],
     ["nor one that meets the end of an AIO", "cut-beside-aio", 40],

@@ -9,6 +9,7 @@
 import { closeSync, openSync, readFileSync, readlinkSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { CfsError } from "@cfs/core";
+import { openFlag } from "./protocol.ts";
 
 let isProcOfOurNamespace: boolean | null = null;
 
@@ -197,17 +198,30 @@ const callFlag = { append: 0x10, noAppend: 0x20 };
 const nap = new Int32Array(new SharedArrayBuffer(4));
 const napsMax = 200;
 
+/** A thread that waits for a core shows its stack, and its arguments only when it sleeps. */
+function callWhenAsleep(threadId: number): readonly string[] | null {
+  let call = callOf(threadId, 1);
+  for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {
+    Atomics.wait(nap, 0, 0, 0.1);
+    call = callOf(threadId, 1);
+  }
+  return call;
+}
+
+/** Whether the thread is in a write whose first argument is a descriptor with O_APPEND. */
+export function isAppending(threadId: number): boolean {
+  const [number, descriptor] = callWhenAsleep(threadId)?.map(Number) ?? [];
+  if (number === undefined || calls?.writes.includes(number) !== true) return false;
+  const flags = /^flags:\s*([0-7]+)$/m.exec(readProc(threadId, `fdinfo/${descriptor}`) ?? "")?.[1] ?? "0";
+  return (Number.parseInt(flags, 8) & openFlag.append) !== 0;
+}
+
 /**
  * What the flags of the thread's call say about its WRITE. The request has only those of the file.
  */
 export function appendsByCall(threadId: number): boolean | null {
   let call = callOf(threadId, 2);
-  // A thread that waits for a core shows its stack, and its arguments only when it sleeps.
-  if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId))
-    for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {
-      Atomics.wait(nap, 0, 0, 0.1);
-      call = callOf(threadId, 1);
-    }
+  if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId)) call = callWhenAsleep(threadId);
   const flags = calls !== undefined && Number(call?.[0]) === calls.pwritev2 ? Number(call?.[6]) : 0;
   return (flags & callFlag.append) !== 0 ? true : (flags & callFlag.noAppend) !== 0 ? false : null;
 }

@@ -13,6 +13,7 @@ import re
 import signal
 import struct
 import sys
+import threading
 import time
 
 case, here, there, rounds = *sys.argv[1:4], int(sys.argv[4])
@@ -167,6 +168,35 @@ def follow(mounts, flags):
         expect(f"the log from byte {same} on", seen[same:], right[same:])
 
     run_all(*[(write, rank) for rank in range(2)], *[(read, file) for file in readers])
+
+
+def slow_zeros(seconds):
+    """A page whose first reader waits so long, by userfaultfd(2)."""
+    faults = ctypes.CDLL(None).syscall({"x86_64": 323, "aarch64": 282}[platform.machine()], 0)
+    memory = mmap.mmap(-1, page, mmap.MAP_PRIVATE)
+    fcntl.ioctl(faults, 0xC018AA3F, struct.pack("3Q", 0xAA, 0, 0))  # UFFDIO_API
+    fcntl.ioctl(faults, 0xC020AA00, struct.pack("4Q", ctypes.addressof(ctypes.c_char.from_buffer(memory)), page, 1, 0))  # UFFDIO_REGISTER
+    threading.Timer(seconds, os.close, [faults]).start()
+    return memoryview(memory)
+
+
+def first_append():
+    """The first append of a descriptor has chosen its offset, waits for the lease, and then stalls."""
+    for turn in turns():
+        put(f"{here}/log{turn}", b"a" * 10)
+        file = os.open(f"{here}/log{turn}", os.O_RDWR)
+        fcntl.fcntl(file, fcntl.F_SETFL, os.O_APPEND)
+        os.fstat(file)
+        other = os.open(f"{there}/log{turn}", os.O_WRONLY | os.O_APPEND)
+        os.write(other, b"b" * 10)
+        writer = threading.Thread(target=os.write, args=(file, slow_zeros(1)[:5]))
+        writer.start()
+        time.sleep(0.3)
+        os.fstat(file)
+        memory = mmap.mmap(file, 20, prot=mmap.PROT_READ)
+        while writer.is_alive():
+            expect("the log during the append", memory[:], b"a" * 10 + b"b" * 10)
+        expect("the log", content(f"{there}/log{turn}"), b"a" * 10 + b"b" * 10 + bytes(5))
 
 
 def read_async(file, length, offset):
@@ -384,6 +414,6 @@ def killed_in_open():
 
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
-cases |= {"cut-beside-aio": cut_beside_aio}
+cases |= {"cut-beside-aio": cut_beside_aio, "first-append": first_append}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

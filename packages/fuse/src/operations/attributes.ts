@@ -1,7 +1,7 @@
 /** Operations on an inode's attributes, symlink target, extended attributes, and on the file system as a whole. */
 import { CfsError, errnoByCode } from "@cfs/core";
 import type { AttributeChange, Awaitable, Caller, Entry, FileSystemStatistics, Time } from "@cfs/vfs";
-import { idsOf, unnamedId } from "../callers.ts";
+import { idsOf, isAppending, unnamedId } from "../callers.ts";
 import { undoNothing, type Context, type Operation, type ReplyWith } from "../context.ts";
 import { encodeStatx } from "../encode.ts";
 import { getattrHandle, opcode, setattrValid, setxattrKillSetGid, statfsOutBytes, statxOutBytes } from "../protocol.ts";
@@ -108,7 +108,10 @@ function getXattr(context: Context, request: Request): void {
   const name = request.text(8);
   if (context.vfs.lacksXattr(request.ino, name)) return context.replies.error(request.uniqueLow, request.uniqueHigh, errnoByCode.NO_DATA);
   if (request.u32(0) === 0 && name === capabilityName) {
-    context.answer(request, context.vfs.capabilityBytes(request.ino), replyCount, undoNothing);
+    const count = context.vfs.capabilityBytes(request.ino);
+    // A write asks this after it has chosen its offset. No new size may pass an append that waits.
+    if (count instanceof Promise && isAppending(request.pid)) context.sizes.appendsThroughCache(request.ino);
+    context.answer(request, count, replyCount, undoNothing);
     return;
   }
   context.answer(request, context.vfs.getXattr(request.ino, name), replySized(request.u32(0)), undoNothing);
