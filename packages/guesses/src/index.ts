@@ -9,5 +9,4 @@ export { SharedDirectories } from "./shared-directories.ts";
 export { SharedFiles } from "./shared-files.ts";
 export { guesses } from "./switch.ts";
 export { steadyMs, Turns } from "./turns.ts";
-export { WalkAhead } from "./walk-ahead.ts";
 export { WriteAhead } from "./write-ahead.ts";

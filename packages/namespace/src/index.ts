@@ -247,7 +247,6 @@ export {
   rulesWithMaintenance,
   rulesWithBatches,
   rulesWithBundles,
-  rulesWithFirstPages,
   rulesWithShortLease,
   rulesWithSnapshots,
 } from "./rules-version.ts";

@@ -72,8 +72,6 @@ export const rulesWithComparison: number = 8;
 export const rulesWithLineage: number = 8;
 /** The first version in which a log entry may have several commands. */
 export const rulesWithBundles: number = 8;
-/** The first version in which all servers list many directories for one request. */
-export const rulesWithFirstPages: number = 8;
 /** The first version with classes of drives, and with codes that directories choose. */
 export const rulesWithClasses: number = 8;
 /** The first version whose superblock says how data is spread. */

@@ -142,7 +142,7 @@ export abstract class VfsAssembly {
       options,
     );
     this.ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
-    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk: fetcher.walk });
+    this.listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     this.#listenToParts(seals, logger);
     const { errors } = this.openFiles;

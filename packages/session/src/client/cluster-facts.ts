@@ -2,7 +2,6 @@
 import { assert, blockNamesMax, rulesWithViewHolds } from "@cfs/core";
 import type { BlockNames, InodeNumber } from "@cfs/core";
 import {
-  rulesWithFirstPages,
   rulesWithChains,
   rulesWithRepeatedClaims,
   rulesWithRootFiles,
@@ -70,7 +69,6 @@ export abstract class ClusterFacts extends SessionQueries {
     this.honorsViewHolds = rulesVersion >= rulesWithViewHolds;
     this.follow(map);
     this.nodesTakeTraces = rulesVersion >= rulesWithTraces;
-    this.serverOf = rulesVersion < rulesWithFirstPages ? null : (ino) => this.#servers[shardOf(ino, placement.shardCount)] ?? 0;
   }
 
   protected follow(map: Welcome["map"]): void {
@@ -105,12 +103,7 @@ export abstract class ClusterFacts extends SessionQueries {
   /** It takes no lease and passes all commands, so the changes of the file must be durable. */
   fetchBlockNames(cut: number, ino: InodeNumber, firstBlock: number, count: number, wait?: VfsWait): Promise<BlockNames> {
     assert(count >= 0 && count <= blockNamesMax, "a call asks for at most `blockNamesMax` names");
-    const server = this.namesBlocks && !this.dark.has(ino) ? (this.serverOf?.(ino) ?? 0) : null;
+    const server = this.namesBlocks && !this.dark.has(ino) ? (this.#servers[shardOf(ino, this.placement.shardCount)] ?? 0) : null;
     return this.#names.namesOf({ cut, ino, firstBlock, count }, server, wait);
-  }
-
-  /** One dark directory must not hold up the others of its request. */
-  override fetchFirstPage(...page: Parameters<SessionQueries["fetchFirstPage"]>): ReturnType<SessionQueries["fetchFirstPage"]> {
-    return this.dark.has(page[0]) ? Promise.resolve(null) : super.fetchFirstPage(...page);
   }
 }

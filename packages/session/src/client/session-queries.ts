@@ -16,6 +16,7 @@ import type {
 } from "@cfs/namespace";
 import { allottedBytesMax, decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment, JoinedWrites } from "../format/allotment-format.ts";
+import { decodeFirstPages } from "../format/first-pages-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
 import type { PlanPiece, PlanStride } from "../format/plan-format.ts";
@@ -49,7 +50,6 @@ import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import { decodeWatchPage } from "../format/watch-format.ts";
-import { PageRequests } from "./page-requests.ts";
 
 export interface Answer {
   readonly body: Uint8Array;
@@ -76,9 +76,6 @@ export abstract class SessionQueries {
   quotaNews: QuotaNews | null = null;
   /** Takes back the memory of a received payload. */
   protected readonly give: (buffer: Uint8Array) => void;
-  /** Directories of one server share a request. Null while a server is too old for that. */
-  protected serverOf: ((ino: InodeNumber) => number) | null = () => 0;
-  readonly #pages: PageRequests = new PageRequests((request) => this.ask(request));
 
   constructor(give: (buffer: Uint8Array) => void) {
     this.give = give;
@@ -142,10 +139,10 @@ export abstract class SessionQueries {
     return listedPageOf(body);
   }
 
-  async fetchFirstPage(parent: InodeNumber, entryCount: number): Promise<ListedPage | null> {
-    if (this.serverOf === null) return this.fetchDirectory(parent, 0, entryCount + 1, false, "held");
-    const body = await this.#pages.pageOf(parent, entryCount, this.serverOf(parent));
-    return body && listedPageOf(body);
+  /** Only mounts before 0.5.0 ask this. Tests ask it in their place. */
+  async fetchFirstPages(parents: readonly InodeNumber[]): Promise<Map<InodeNumber, ListedPage>> {
+    const pages = decodeFirstPages((await this.ask({ kind: "firstPages", parents })).body);
+    return new Map([...pages].map(([parent, body]) => [parent, listedPageOf(body)]));
   }
 
   async fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage> {

@@ -1,6 +1,6 @@
 /**
- * The first pages of many directories, for a walk. The mount has leases on them, and no change of
- * them on its way. The server leaves out what it cannot give at once.
+ * The first pages of many directories, for a mount before 0.5.0. It has leases on them, and no
+ * change of them on its way. The server leaves out what it cannot give at once.
  *
  *     request   | count v | directory v | …
  *     reply     | directory v | page as in reply-format.ts, length first | …

@@ -26,10 +26,10 @@ import { encodeWatchPage } from "../format/watch-format.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
 import { nameBlocks } from "./block-names.ts";
 import { loadForPage, loadForRequest } from "./cold-records.ts";
-import { firstPagesOf } from "./first-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
 import { NameAnswers } from "./name-answers.ts";
+import { firstPagesOf } from "../earlier/first-pages.ts";
 import { labelOf } from "../earlier/request-labels.ts";
 import { NewNames } from "../earlier/new-names.ts";
 import type {

@@ -105,10 +105,6 @@ class SinkRemote implements Remote {
     throw new Error("the sink has no names");
   }
 
-  fetchFirstPage(): Promise<null> {
-    return Promise.resolve(null);
-  }
-
   fetchSorted(): Promise<never> {
     throw new Error("the sink has no names");
   }

@@ -55,29 +55,12 @@ describe("lookups", () => {
 });
 
 describe("listings", () => {
-  test("of a tree are fetched ahead, but only after a program has begun to walk it", async () => {
+  test("of a tree take one request for each directory, also with attributes", async () => {
     const made = new Mounted();
-    for (let index = 0; index < 20; index++)
-      await made.make("file", newFile, await made.make("below", newDirectory, await made.make(`top-${index}`, newDirectory)));
+    for (let index = 0; index < 20; index++) await made.make("file", newFile, await made.make(`top-${index}`, newDirectory));
     const at = await made.again();
-    const [first, ...tops] = (await at.list()).slice(2);
-    await turn();
-    expect(at.calls("directory")).toBe(1);
-    await at.list(first?.ino);
-    await expect.poll(() => at.calls("firstPages")).toBe(2);
-    for (const { ino } of tops) expect((await at.list((await at.list(ino))[2]?.ino, true))[2]?.name).toBe("file");
-    expect([at.calls("directory"), at.calls("firstPages")]).toEqual([2, 2]);
-  });
-
-  test("of a tree are still fetched together while a program removes it", async () => {
-    const made = new Mounted();
-    for (let index = 0; index < 200; index++) await made.make("file", newFile, await made.make(`top-${index}`, newDirectory));
-    const at = await made.again();
-    for (const { ino, name } of (await at.list()).slice(2)) {
-      for (const entry of (await at.list(ino)).slice(2)) await at.vfs.unlink(ino, entry.name, root);
-      await at.vfs.removeDirectory(rootInode, name, root);
-    }
-    expect(at.calls("directory") + at.calls("firstPages")).toBeLessThan(10);
+    for (const { ino } of (await at.list()).slice(2)) expect((await at.list(ino, true))[2]?.name).toBe("file");
+    expect(at.calls("directory")).toBe(21);
   });
 
   test("of a whole directory have its newest changes, and only the inodes with a lease", () =>

@@ -6,7 +6,7 @@
  */
 import { assert, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber, RecordLease } from "@cfs/core";
-import { DirectoryPrefetch, WalkAhead } from "@cfs/guesses";
+import { DirectoryPrefetch } from "@cfs/guesses";
 import type { PrefetchParts } from "@cfs/guesses";
 import { inlineBytesMax } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
@@ -49,7 +49,6 @@ export class Fetcher {
   readonly #leases: FetcherParts["leases"];
   readonly #inFlight: Map<string, Promise<void>> = new Map();
   readonly prefetch: DirectoryPrefetch;
-  readonly walk: WalkAhead;
 
   constructor({ clock, remote, state, durability, leases }: FetcherParts, budgets: CacheBudgets) {
     this.#remote = remote;
@@ -67,17 +66,6 @@ export class Fetcher {
         return page.isEnd ? null : (page.entries.at(-1)?.cookie ?? null);
       },
     });
-    this.walk = new WalkAhead(
-      {
-        clock,
-        lacksNames: (ino) => leases.isHeld(ino) && !leases.isContested(ino) && state.directory(ino)?.isComplete !== true,
-        takeEntries: async (ino, entryCount) => {
-          const page = await this.#pageAhead(ino, entryCount);
-          return page !== null && this.learnPage(ino, page) ? page.entries : null;
-        },
-      },
-      Math.min(budgets.inodes, budgets.names) / 8,
-    );
   }
 
   /** For an answer that knows the durable commands only. */
@@ -127,14 +115,6 @@ export class Fetcher {
     const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
     // It may have passed the release of a lease. A later lease must not make those inodes true.
     return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
-  }
-
-  /** A small directory that nobody waits for yet. Null when it cannot be had at once. */
-  async #pageAhead(parent: InodeNumber, entryCount: number): Promise<FetchedPage | null> {
-    if (!this.#isUnchanged(parent, "changeSeq")) return this.page(parent, 0, entryCount + 1, false);
-    const question = this.#askSettled();
-    const page = await this.#remote.fetchFirstPage(parent, entryCount);
-    return page && { question, entries: page.entries.map((entry) => this.#trueEntry(entry, question)), isEnd: page.isEnd };
   }
 
   /** Resolves when the server of the directory has applied its commands up to the result. */

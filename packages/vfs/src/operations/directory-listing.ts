@@ -8,7 +8,6 @@
  * A page leaves out the group of names that it may hold only a part of, because the cookie of a name depends on the next one.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { WalkAhead } from "@cfs/guesses";
 import type { Inode } from "@cfs/namespace";
 import type { CachedName } from "../cache/directory-names.ts";
 import type { FetchedPage, Fetcher } from "../cache/fetcher.ts";
@@ -46,7 +45,6 @@ export interface DirectoryListingParts {
   readonly references: References;
   readonly content: FileContent;
   readonly entries: Entries;
-  readonly walk: WalkAhead;
 }
 
 export interface LeasedEntry {
@@ -74,7 +72,6 @@ export class DirectoryListing {
   readonly #references: References;
   readonly #content: FileContent;
   readonly #entries: Entries;
-  readonly #walk: WalkAhead;
 
   constructor(parts: DirectoryListingParts) {
     this.#state = parts.state;
@@ -83,7 +80,6 @@ export class DirectoryListing {
     this.#references = parts.references;
     this.#content = parts.content;
     this.#entries = parts.entries;
-    this.#walk = parts.walk;
   }
 
   read(directory: DirectoryHandle, cookie: number, withAttributes: boolean, take: Take): Awaitable<void> {
@@ -92,7 +88,6 @@ export class DirectoryListing {
     if (cookie === 0) {
       directory.held = null;
       directory.ahead = null;
-      this.#walk.listing(directory.ino);
     }
     return this.#list(listing);
   }
@@ -102,7 +97,6 @@ export class DirectoryListing {
    * more than `countMax`, or do not stay in the cache.
    */
   async whole(ino: InodeNumber, countMax: number): Promise<LeasedEntry[] | null> {
-    this.#walk.listing(ino);
     const directory = await this.#attempts.run(() => this.#state.inode(ino));
     if (directory === null || directory.entryCount > countMax) return null;
     const known = await this.#attempts.run(() => this.#cachedEntries(ino));
@@ -110,7 +104,6 @@ export class DirectoryListing {
     for (let after = 0; after < Number.MAX_SAFE_INTEGER;) {
       const { page, upTo } = await this.#fetch(ino, after);
       if (!this.#fetcher.learnPage(ino, page)) return null;
-      this.#walk.learned(ino, page.entries);
       after = upTo;
     }
     return this.#attempts.run(() => this.#cachedEntries(ino));
@@ -236,7 +229,6 @@ export class DirectoryListing {
     if (!this.#fetcher.mayTake(page.page.question, directory.ino)) return null;
     // Whoever lists a directory will use what is in it; the budgets of the cache decide how much of that stays.
     this.#fetcher.learnPage(directory.ino, page.page);
-    this.#walk.learned(directory.ino, page.page.entries);
     directory.held = page;
     if (!page.page.isEnd) {
       const next = this.#fetch(directory.ino, page.upTo);

@@ -266,14 +266,6 @@ export interface Remote extends Partial<QuotaRemote> {
     withInline: boolean,
     lease?: RecordLease,
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
-  /**
-   * As `fetchDirectory` from the start, with the lease "held". Calls in one go share their
-   * requests. Null when the server cannot give it at once.
-   */
-  fetchFirstPage(
-    parent: InodeNumber,
-    entryCount: number,
-  ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean } | null>;
   /** Entries in the order of paths: by bytes, with "/" behind a directory. */
   fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage>;
   fetchXattr(ino: InodeNumber, name: string): Promise<Uint8Array | null>;

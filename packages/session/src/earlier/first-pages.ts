@@ -1,5 +1,6 @@
 /**
- * Answers the request of a walk for many small directories. It waits for no lease and no lock.
+ * Answers a mount before 0.5.0 that lists many small directories ahead of a walk. It waits for no
+ * lease and no lock.
  *
  * Invariant: all inodes are read, and their leases granted, in the one step before the reply.
  */
