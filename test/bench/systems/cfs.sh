@@ -4,6 +4,7 @@
 # SNAPSHOTS=N: N snapshots at the start, and one more at each remount, so that files have versions.
 # FEED=1: the feed is on, and a watcher of an unused path has the servers read all of it.
 # ENCRYPTED=1: all drives are encrypted. UNSUPERVISED=1: mounts have no supervisor.
+# CONTAINED=1: each mount has a process namespace, and so cannot see its callers.
 # METRICS=1: each of six servers has its metrics on port 9480.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
@@ -14,7 +15,13 @@ address=10.77.0.1:9400; [ "$NODES" = 1 ] && address=127.0.0.1:9400
 admin() { inside "$cfs" admin "$@" --server "$address"; }
 serve() { local log=$1; shift; inside setsid "$cfs" server "$@" ${ENCRYPTED:+--drive-key-file "$HOME/drive.key"} >"$DIR/$log.log" 2>&1 </dev/null & }
 wait_for() { for _ in $(seq 240); do admin status 2>/dev/null | grep -q "$1" && return; sleep 0.5; done; echo "cfs: no '$1'" >&2; exit 1; }
-mount_it() { inside "$cfs" mount ${UNSUPERVISED:+--no-supervisor} --server "$address" "$MNT" >/dev/null; }
+mount_it() {
+  local words=("$cfs" mount ${UNSUPERVISED:+--no-supervisor} --server "$address" "$MNT")
+  [ -n "${CONTAINED:-}" ] || { inside "${words[@]}" >/dev/null; return; }
+  inside setsid unshare --pid --fork --kill-child "${words[@]}" --foreground >>"$DIR/mounts.log" 2>&1 </dev/null &
+  for _ in $(seq 240); do mountpoint -q "$MNT" && return; sleep 0.5; done
+  return 1
+}
 snapshot() { admin snapshot create / --name "$1" >/dev/null || exit 1; }
 case $1 in
 start)
