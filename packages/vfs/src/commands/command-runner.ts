@@ -88,7 +88,7 @@ export class CommandRunner {
     this.#state = parts.state;
     this.#durability = parts.durability;
     this.#uses = new ShardUses(parts.durability, parts.remote.placement.shardCount);
-    this.order = new CrashOrder(parts.durability, this.#uses, parts.remote.placement.shardCount);
+    this.order = new CrashOrder(parts.durability, this.#uses, parts.state, parts.remote.placement.shardCount);
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
     this.#handOver = parts.handOver;

@@ -1,5 +1,5 @@
 /** Which earlier command of another shard a command waits for. */
-import { CfsError, inodeNumber } from "@cfs/core";
+import { CfsError, inodeNumber, rootInode } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import { Durability } from "../backlog/durability.ts";
@@ -14,10 +14,14 @@ const [directory, file] = [inodeNumber(5, 1), inodeNumber(6, 3)];
 function open() {
   const durability = new Durability({ memoryBytesMax: Infinity });
   const uses = new ShardUses(durability, 8);
-  const order = new CrashOrder(durability, uses, 8);
+  const peekInode = (ino: number) => (ino === directory ? { inode: { parent: rootInode } } : undefined);
+  const order = new CrashOrder(durability, uses, { root: rootInode, peekInode } as never, 8);
   /** Each write is an append. */
   const run = (type: ClientCommand["type"], home: number, other?: number): number => {
-    const [command, basis] = [{ type, offsetBytes: 9, lengthBytes: 1 }, { inodes: [{ sizeBytes: 9 }] }];
+    const [command, basis] = [
+      { type, parent: rootInode, newParent: rootInode, offsetBytes: 9, lengthBytes: 1 },
+      { inodes: [{ sizeBytes: 9 }] },
+    ];
     const afterSeq = order.next(command as ClientCommand, home, other === undefined ? null : [home, other], basis as unknown as Basis);
     uses.note(durability.submit(0, 0), home, home);
     return afterSeq;

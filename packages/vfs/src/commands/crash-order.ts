@@ -11,29 +11,15 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { Basis } from "../ports/basis.ts";
 import type { ParkedChange } from "../ports/remote.ts";
+import { ClosedBelow } from "./closed-below.ts";
+import type { CachedTree } from "./closed-below.ts";
+import { Latest } from "./latest.ts";
 import type { ShardUses } from "./shard-uses.ts";
-
-/** The last command of some kind, and the last one with another home than that. */
-class Latest {
-  seq = 0;
-  #home = 0;
-  #otherSeq = 0;
-
-  note(seq: number, home: number): void {
-    if (home !== this.#home) this.#otherSeq = Math.max(this.#otherSeq, Math.min(seq, this.seq));
-    if (seq <= this.seq) return;
-    this.seq = seq;
-    this.#home = home;
-  }
-
-  outside(home: number): number {
-    return home === this.#home ? this.#otherSeq : this.seq;
-  }
-}
 
 export class CrashOrder {
   readonly #durability: Durability;
   readonly #uses: ShardUses;
+  readonly #tree: CachedTree;
   readonly #shardCount: number;
   #epoch = 0;
   #changes = new Latest();
@@ -42,11 +28,14 @@ export class CrashOrder {
   #renames = new Latest();
   /** The last commands of closed files: by the shard of their directory, then by their own. */
   readonly #spread: Map<number, Map<number, number>> = new Map();
+  #below: ClosedBelow;
 
-  constructor(durability: Durability, uses: ShardUses, shardCount: number) {
+  constructor(durability: Durability, uses: ShardUses, tree: CachedTree, shardCount: number) {
     this.#durability = durability;
     this.#uses = uses;
+    this.#tree = tree;
     this.#shardCount = shardCount;
+    this.#below = new ClosedBelow(durability, tree, shardCount);
   }
 
   /**
@@ -58,7 +47,7 @@ export class CrashOrder {
     this.#followEpoch();
     const { lastSeq, durableSeq } = this.#durability;
     const appends = isAppend(command, basis);
-    let afterSeq = appends ? 0 : this.#renames.outside(home);
+    let afterSeq = appends ? 0 : Math.max(this.#renames.outside(home), this.#below.seqBefore(command, home, basis));
     if (this.#spread.size > 0) for (const shard of shards ?? [home]) afterSeq = Math.max(afterSeq, this.#spreadSeq(shard, home));
     if (command.type === "rename" && shards !== null) {
       // A line in a log after each rename would leave no chain longer than one.
@@ -66,6 +55,7 @@ export class CrashOrder {
       afterSeq = Math.max(afterSeq, this.#changes.outside(home), isInBurst ? 0 : this.#appends.outside(home));
       this.#renames.note(lastSeq + 1, home);
     }
+    this.#below.submitted(command, lastSeq + 1, home, shards);
     (appends ? this.#appends : this.#changes).note(lastSeq + 1, home);
     return afterSeq > durableSeq ? afterSeq : 0;
   }
@@ -90,6 +80,7 @@ export class CrashOrder {
     const own = shardOf(ino, this.#shardCount);
     const seq = this.#uses.lastSeq(own);
     if (wasEmpty) this.#changes.note(seq, own);
+    this.#below.closed(ino, directory, seq);
     // The files of the root share a shard, and the first shard must not depend on that one.
     const shard = directory === 0 || directory === rootInode ? own : shardOf(directory, this.#shardCount);
     if (shard !== own) this.#spread.set(shard, (this.#spread.get(shard) ?? new Map<number, number>()).set(own, seq));
@@ -105,6 +96,7 @@ export class CrashOrder {
     if (this.#epoch === this.#durability.epoch) return;
     this.#epoch = this.#durability.epoch;
     [this.#changes, this.#appends, this.#renames] = [new Latest(), new Latest(), new Latest()];
+    this.#below = new ClosedBelow(this.#durability, this.#tree, this.#shardCount);
     this.#spread.clear();
   }
 }

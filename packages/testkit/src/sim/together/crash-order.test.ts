@@ -81,6 +81,31 @@ test.each<[string, "the same" | "another", Publish]>([
   expect((await bed.run(() => reader.stat(part))).sizeBytes).toBe(sizeBytes);
 });
 
+test.each<[string, "the same" | "another", Publish]>([
+  ["a/b/tmp/_SUCCESS", "another", (shell) => shell.write("a/b/tmp/_SUCCESS", "")],
+  ["a/b/tmp/RENAMED", "another", (shell) => shell.write("a/b/tmp/RENAMED", "")],
+  ["a/b/done", "the same", (shell) => shell.mkdir("a/b/done")],
+  ["a/b/job", "another", (shell) => shell.rename("a/b/tmp", "a/b/job")],
+])("%s does not outlast a file far below it on %s server", async (marker, server, publish) => {
+  const { bed, shell, shardAt, serverAt, dieAfter, exists } = await open();
+  const folder = await bed.run(async () => {
+    for (const path of ["a", "a/b", "a/b/tmp", "a/b/tmp/parts"]) await shell.mkdir(path);
+    for (let at = 0; ; at++) {
+      const path = `a/b/tmp/parts/${at}`;
+      await shell.mkdir(path);
+      const isSpread = (await shardAt(path)) !== (await shardAt("a/b"));
+      if (isSpread && ((await serverAt(path)) === (await serverAt("a/b"))) === (server === "the same")) return path;
+    }
+  });
+  await bed.run(() => shell.mkdir(`${folder}/deep`).then(() => shell.write(`${folder}/deep/draft`, "data")));
+  await dieAfter(`${folder}/deep`, async () => {
+    if (marker.endsWith("RENAMED")) await shell.rename(`${folder}/deep/draft`, `${folder}/deep/part`);
+    else await shell.write(`${folder}/deep/part`, "data");
+    await publish(shell);
+  });
+  expect([await exists(`${folder}/deep/part`), await exists(marker)]).toEqual([false, false]);
+});
+
 test("a manifest that is renamed across shards does not outlast data in a third one", async () => {
   const { bed, shell, serverAt, dieAfter, exists } = await open();
   const folders = new Map<number, string>();
