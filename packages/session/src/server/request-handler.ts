@@ -4,32 +4,24 @@
  */
 import { CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease, WantedLease } from "@cfs/core";
-import { cacheName, listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { cacheName, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
 import type { QuotaRequest } from "../format/quota-format.ts";
-import {
-  encodeDirectoryReply,
-  encodeDirentReply,
-  encodeInodeReply,
-  encodeNewNamesReply,
-  encodeNumbersReply,
-  encodeXattrReply,
-} from "../format/reply-format.ts";
-import type { Inode, KvState, NamedDirent } from "@cfs/namespace";
-import type { ListedInode } from "../format/reply-format.ts";
+import { encodeDirentReply, encodeInodeReply, encodeNewNamesReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
+import type { Inode, KvState } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
 import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
 import { honorReservations } from "../locks/reserved-locks.ts";
 import { nameBlocks } from "./block-names.ts";
-import { loadForPage, loadForRequest } from "./cold-records.ts";
+import { loadForRequest } from "./cold-records.ts";
+import { DirectoryPages } from "./directory-pages.ts";
 import { answerLock } from "./lock-requests.ts";
 import { grantCounts } from "./inode-grants.ts";
 import { NameAnswers } from "./name-answers.ts";
-import { firstPagesOf } from "../earlier/first-pages.ts";
 import { labelOf } from "../earlier/request-labels.ts";
 import { NewNames } from "../earlier/new-names.ts";
 import type {
@@ -49,7 +41,7 @@ import type {
 } from "./ports.ts";
 import { answerQuotaRequest } from "./quota-requests.ts";
 import { later, mustBeAwaited, noLeases, sendError, sendNumbers, withWait } from "./replies.ts";
-import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
+import type { Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 import { SortedPages } from "./sorted-pages.ts";
@@ -57,8 +49,6 @@ import { answerRange } from "./range-requests.ts";
 import { answerAboutSpace } from "./space-requests.ts";
 import { answerInView } from "./view-requests.ts";
 
-/** A page of the longest names with inline data stays below 1 MiB. */
-const pageEntriesWithInline = 192;
 /** The longest read that one request may ask for. */
 const readBytesMax = 4 << 20;
 const nothing = new Uint8Array(0);
@@ -115,12 +105,15 @@ export class RequestHandler {
   readonly #options: RequestHandlerOptions;
   readonly #names: NewNames;
   readonly #nameAnswers: NameAnswers;
+  readonly #pages: DirectoryPages;
   readonly #sorted: SortedPages;
 
   constructor(parts: RequestHandlerParts, options: RequestHandlerOptions = defaults) {
     this.#parts = parts;
     this.#names = new NewNames(parts.random);
-    this.#nameAnswers = new NameAnswers({ shards: parts.shards, sharing: parts.sharing, shown: this.#shown.bind(this) });
+    const names = { shards: parts.shards, sharing: parts.sharing, shown: this.#shown.bind(this) };
+    this.#nameAnswers = new NameAnswers(names);
+    this.#pages = new DirectoryPages(names, options.pageEntriesMax);
     this.#sorted = new SortedPages(parts);
     this.#options = options;
     honorReservations(parts, () => parts.shards.list[0]?.state ?? null);
@@ -173,7 +166,7 @@ export class RequestHandler {
       case "directory":
         return this.#listed(request, clientId, send);
       case "firstPages":
-        return withWait((wait) => this.#firstPages(request.parents, clientId, send, wait));
+        return withWait((wait) => this.#pages.firstPages(request.parents, clientId, send, wait));
       case "sorted":
         return this.#listedInOrder(request, clientId, send);
       case "names":
@@ -248,7 +241,7 @@ export class RequestHandler {
   #inView({ cut, request }: Request & { kind: "view" }, send: SendReply): void {
     if (!isViewed(request)) throw new CfsError("INVALID", `a snapshot answers no request of kind ${request.kind}`);
     if (request.kind === "read") return this.#read(request, send, cut);
-    const pageEntries = "withInline" in request && request.withInline ? pageEntriesWithInline : this.#options.pageEntriesMax;
+    const pageEntries = this.#pages.entriesMax("withInline" in request && request.withInline);
     later(
       answerInView(this.#parts, cut, request, pageEntries).then((body) => ({ errno: 0, body })),
       send,
@@ -355,50 +348,9 @@ export class RequestHandler {
   #listed(request: Request & { kind: "directory" }, clientId: ClientId, send: SendReply): () => void {
     return withWait((wait) =>
       this.#whenLeased({ ino: request.parent }, clientId, send, (leases) =>
-        later(this.#directory(request, clientId, leases, wait), send, leases),
+        later(this.#pages.page(request, clientId, leases, wait), send, leases),
       ),
     );
-  }
-
-  async #directory(request: Request & { kind: "directory" }, clientId: ClientId, leases: Leases, wait: Wait): Promise<ReplyBody> {
-    const { parent, cookie, limit, withInline } = request;
-    const log = logOf(this.#parts.shards, parent);
-    // A reply's head is bounded: a page with inline data holds fewer entries.
-    const count = Math.min(limit, this.#options.pageEntriesMax, withInline ? pageEntriesWithInline : Number.MAX_SAFE_INTEGER);
-    let page = await listDirectory(log.state, parent, cookie, count);
-    const loading = loadForPage(this.#parts.shards, parent, page, request);
-    for (let ready = loading ?? log.whenUnlocked(parent); ready !== null; ready = log.whenUnlocked(parent)) {
-      await ready;
-      page = await listDirectory(log.state, parent, cookie, count);
-    }
-    const granted = [...leases];
-    const entries = this.#withInodes(page, withInline, { clientId, granted, wait });
-    return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
-  }
-
-  #firstPages(parents: readonly InodeNumber[], clientId: ClientId, send: SendReply, wait: Wait): null {
-    const granted: GrantedLease[] = [];
-    const stateOf = (parent: InodeNumber): KvState | null => {
-      const log = findLog(this.#parts.shards, parent);
-      return log !== null && this.#parts.sharing.mayRead(clientId, parent) && log.whenUnlocked(parent) === null ? log.state : null;
-    };
-    const withInodes = (page: readonly NamedDirent[]): ListedInode[] => this.#withInodes(page, false, { clientId, granted, wait });
-    const pages = firstPagesOf({ stateOf, withInodes, load: (parent, page) => loadForPage(this.#parts.shards, parent, page, {}) }, parents);
-    const reply = pages.then((body) => ({ errno: 0, body, leases: granted }));
-    later(reply, send, granted);
-    return null;
-  }
-
-  #withInodes(page: readonly NamedDirent[], withInline: boolean, { clientId, granted, wait }: Asker): ListedInode[] {
-    mustBeAwaited(wait);
-    const entries: ListedInode[] = [];
-    for (const dirent of page) {
-      const inode = this.#shown(dirent.ino, withInline, clientId, granted);
-      // Removed since the page was read: the client's own command did that, so it knows.
-      if (inode === null && this.#isGone(dirent.ino)) continue;
-      entries.push({ dirent, inode });
-    }
-    return entries;
   }
 
   #listedInOrder(request: Request & { kind: "sorted" }, clientId: ClientId, send: SendReply): () => void {
@@ -414,12 +366,6 @@ export class RequestHandler {
         .catch((reason: unknown) => sendError(send, reason));
       return () => cancel?.();
     });
-  }
-
-  /** A transaction that has made the name may not have made the inode yet. */
-  #isGone(ino: InodeNumber): boolean {
-    const log = findLog(this.#parts.shards, ino);
-    return log !== null && log.whenUnlocked(ino) === null && log.state.inode(ino) === null;
   }
 
   async #newNames({ parent, since }: Request & { kind: "names" }): Promise<ReplyBody> {
