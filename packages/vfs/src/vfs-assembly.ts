@@ -4,6 +4,7 @@ import type { InodeNumber, LeaseKey, Logger } from "@cfs/core";
 import { DirectoryShares } from "@cfs/guesses";
 import { LiveTree } from "./applier/live-tree.ts";
 import { Durability } from "./backlog/durability.ts";
+import { Pacer } from "./backlog/pacer.ts";
 import { freeingShape, SendWindow } from "./backlog/send-window.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
@@ -105,7 +106,11 @@ export abstract class VfsAssembly {
     }));
     const lazyAtimes = (this.lazyAtimes = new LazyAtimes(clock));
     const entries = (this.entries = new Entries({ clock, leases, lazyAtimes }, options));
-    const windows = { window: parts.isShared === true ? new SendWindow(clock) : null, freeingWindow: new SendWindow(clock, freeingShape) };
+    const windows = {
+      window: parts.isShared === true ? new SendWindow(clock) : null,
+      freeingWindow: new SendWindow(clock, freeingShape),
+      pacer: new Pacer(clock),
+    };
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, ...windows, remote });
     const state = (this.state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
     this.shares = this.#shareDirectories(parts);

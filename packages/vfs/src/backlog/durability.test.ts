@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { CfsError } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { Durability } from "./durability.ts";
+import { Pacer } from "./pacer.ts";
 import { freeingShape, SendWindow } from "./send-window.ts";
 
 async function isSettled(promise: Promise<unknown>): Promise<boolean> {
@@ -96,13 +97,17 @@ describe("Durability", () => {
   });
 });
 
-test.each([300, 10_000])("an fsync finds half a second of deletes ahead of it, at %i files a second", (rate) => {
+test.each([300, 10_000])("an fsync finds under half a second of deletes ahead of it, at %i files a second", (rate) => {
   const clock = new ManualClock();
-  const durability = new Durability({ memoryBytesMax: 1 << 30, freeingWindow: new SendWindow(clock, freeingShape) });
-  for (let step = 0; step < 500; step++) {
-    while (durability.hasRoom) durability.submit(0, 0, false, "freeing");
-    clock.advance(10);
-    durability.progress({ durableSeq: durability.durableSeq + rate / 100, availableBytes: 0 });
+  const durability = new Durability({
+    memoryBytesMax: 1 << 30,
+    freeingWindow: new SendWindow(clock, freeingShape),
+    pacer: new Pacer(clock),
+  });
+  for (let step = 1; step <= 5_000; step++) {
+    while (durability.isFree) durability.submit(0, 0, false, "freeing");
+    clock.advance(1);
+    if (step % 10 === 0) durability.progress({ durableSeq: durability.durableSeq + rate / 100, availableBytes: 0 });
   }
-  expect((durability.lastSeq - durability.durableSeq) / rate).toBeCloseTo(0.5, 1);
+  expect((durability.lastSeq - durability.durableSeq) / rate).toBeCloseTo(0.375, 1);
 });

@@ -13,6 +13,7 @@
 import { assert, Fifo } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
 import type { ParkedChange, Progress, Remote } from "../ports/remote.ts";
+import type { Pacer } from "./pacer.ts";
 import type { SendWindow } from "./send-window.ts";
 
 /**
@@ -77,6 +78,7 @@ export interface DurabilityOptions {
   readonly writeCountMax?: number;
   readonly window?: SendWindow | null;
   readonly freeingWindow?: SendWindow;
+  readonly pacer?: Pacer;
   readonly remote?: Pick<Remote, "backlog">;
 }
 
@@ -89,6 +91,7 @@ export class Durability {
   readonly #window: SendWindow | null;
   readonly #freeingWindow: SendWindow | undefined;
   readonly #remote: Pick<Remote, "backlog">;
+  readonly pacer: Pacer | undefined;
   #epoch = 0;
   #lastSeq = 0;
   #changeSeq = 0;
@@ -117,6 +120,7 @@ export class Durability {
     this.#remote = options.remote ?? {};
     this.#window = options.window ?? null;
     this.#freeingWindow = options.freeingWindow;
+    this.pacer = options.pacer;
     this.#memoryBytesMax = options.memoryBytesMax;
     this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
   }
@@ -179,11 +183,16 @@ export class Durability {
       this.#memoryBytes <= this.#memoryBytesMax &&
       this.#windowBytes <= this.#windowBytesMax &&
       none + freeing <= countsMax.none &&
-      freeing <= (this.#freeingWindow?.amount ?? Infinity) &&
+      freeing <= (this.#freeingWindow?.amountMax ?? Infinity) &&
       payload <= this.#writeCountMax &&
       crossing <= countsMax.crossing &&
       chained <= countsMax.chained
     );
+  }
+
+  /** A change that has just been made need not wait. */
+  get isFree(): boolean {
+    return this.hasRoom && this.pacer?.isOwed !== true;
   }
 
   get #wireBytes(): number {
@@ -195,7 +204,14 @@ export class Durability {
   }
 
   get #windowBytesMax(): number {
-    return Math.max(this.#window?.amount ?? Infinity, this.#rangedBytes > 0 ? rangedWindowBytesMin : 0);
+    if (this.#window === null) return Infinity;
+    return this.#rangedBytes > 0 ? Math.max(this.#window.amount, rangedWindowBytesMin) : this.#window.amountMax;
+  }
+
+  /** Writes under range leases get none, because their groups leave only when they are full. */
+  #delayMs(windowBytes: number, freeingCount: number): number {
+    const ofBytes = this.#rangedBytes > 0 ? 0 : (this.#window?.delayMs(windowBytes, this.#windowBytes) ?? 0);
+    return Math.max(ofBytes, this.#freeingWindow?.delayMs(freeingCount, this.#counts.freeing) ?? 0);
   }
 
   /** A chain is on its way, or the last command needs several shards and is not durable yet. */
@@ -205,7 +221,7 @@ export class Durability {
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
   submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none", rangedIno = 0, leasedIno = 0): number {
-    const seq = ++this.#lastSeq;
+    const [seq, beforeBytes] = [++this.#lastSeq, this.#windowBytes];
     if (!isAtime) this.#changeSeq = seq;
     const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden, rangedIno, leasedIno };
     this.#counts[burden]++;
@@ -218,6 +234,7 @@ export class Durability {
     if (rangedIno === 0 || this.#windowBytes > Math.min(groupBytes, this.#windowBytesMax))
       this.#window?.submitted(seq, this.#windowBytes, this.#counts.chained > 0, rangedIno === 0 && memoryBytes >= groupedBytesMin);
     if (burden === "freeing") this.#freeingWindow?.submitted(seq, this.#counts.freeing);
+    this.pacer?.owe(this.#delayMs(this.#windowBytes - beforeBytes, burden === "freeing" ? 1 : 0));
     return seq;
   }
 
@@ -234,6 +251,7 @@ export class Durability {
     this.#last.burden = "freeing";
     this.#counts.none--;
     this.#freeingWindow?.submitted(this.#lastSeq, ++this.#counts.freeing);
+    this.pacer?.owe(this.#delayMs(0, 1));
   }
 
   /** Whether a write under a lease is on its way to one of these files. */
@@ -303,6 +321,7 @@ export class Durability {
       this.#release(waiter);
     }
     this.#releaseRoomWaiters();
+    if (this.#delayMs(1, 1) === 0) this.pacer?.forgive();
     if (this.#roomWaiters.length > 0 && this.#rangedBytes > 0) this.#hurryForRoom();
   }
 
@@ -330,6 +349,7 @@ export class Durability {
     this.unseenSeq = this.mayFailSeq = 0;
     this.#submitted.takeAll();
     this.#roomWaiters = [];
+    this.pacer?.forgive();
     this.#window?.reset();
     this.#freeingWindow?.reset();
     this.#epoch++;

@@ -4,6 +4,9 @@
  * A mount gives a lease back behind all its commands, so others wait for its backlog. On a slow
  * link a limit in bytes would be a minute. As in TCP, the window starts small, grows while commands
  * come back quickly, and starts small again after a pause. One command at a time is timed.
+ *
+ * When the servers are the limit, the window is their rate. Each command then gets a delay that
+ * grows with the backlog, as in ZFS and RocksDB. It equals that rate at three quarters.
  */
 import type { Clock } from "@cfs/core";
 
@@ -30,6 +33,15 @@ const idleMs = 5_000;
  */
 const chainCommits = 3;
 
+/** Delays begin at this part of the window. */
+const calmShare = 1 / 2;
+/** A command is delayed at most so many times as long as the servers need for it. */
+const slowdownMax = 4;
+/**
+ * A window that has just shrunk is over-full. Delays drain it, and no single call waits for that.
+ */
+const overfillMax = 2;
+
 export class SendWindow {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #shape: WindowShape;
@@ -40,11 +52,26 @@ export class SendWindow {
   /** When that command was submitted, or when the last one became durable. */
   #atMs = 0;
   #commits = 1;
+  /** The last timed command was slow, so the window is a measured rate. */
+  #isTight = false;
 
   constructor(clock: Pick<Clock, "monotonicMs">, shape: WindowShape = wireShape) {
     this.#shape = shape;
     this.amount = shape.firstAmount;
     this.#clock = clock;
+  }
+
+  /** Beyond this, calls wait for progress. */
+  get amountMax(): number {
+    return this.#isTight ? overfillMax * this.amount : this.amount;
+  }
+
+  /** For a command of this amount. `aheadAmount` includes it. */
+  delayMs(amount: number, aheadAmount: number): number {
+    const share = aheadAmount / this.amount;
+    if (!this.#isTight || share <= calmShare) return 0;
+    const slowdown = share >= 1 ? slowdownMax : Math.min(slowdownMax, (share - calmShare) / (1 - share));
+    return (slowdown * this.#commits * this.#shape.backlogMs * amount) / this.amount;
   }
 
   /** `aheadAmount` includes the command. `isInGroup`: it is a write that can share a segment. */
@@ -55,7 +82,7 @@ export class SendWindow {
     if (isInChain || this.#seq === 0) this.#commits = isInChain ? chainCommits : 1;
     if (this.#seq !== 0 && !provesMore) return;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#atMs > idleMs) this.amount = Math.min(this.amount, this.#shape.firstAmount);
+    if (nowMs - this.#atMs > idleMs) [this.amount, this.#isTight] = [Math.min(this.amount, this.#shape.firstAmount), false];
     [this.#seq, this.#aheadAmount, this.#atMs] = [seq, aheadAmount, nowMs];
   }
 
@@ -64,7 +91,7 @@ export class SendWindow {
     const nowMs = this.#clock.monotonicMs();
     const factor = Math.min(growthMax, (this.#commits * this.#shape.backlogMs) / (nowMs - this.#atMs));
     this.amount = Math.max(factor < 1 ? this.#shape.amountMin : this.amount, this.#aheadAmount * factor);
-    [this.#seq, this.#atMs] = [0, nowMs];
+    [this.#seq, this.#atMs, this.#isTight] = [0, nowMs, factor < growthMax];
   }
 
   /** The numbers begin again. */
