@@ -133,6 +133,7 @@ export {
   shardCountMax,
   shardOf,
   shardOfNewDirectory,
+  staysWithParent,
   firstSegmentOf,
   shardOfSegment,
 } from "./names/placement.ts";

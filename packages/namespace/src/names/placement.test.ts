@@ -26,12 +26,8 @@ test("two levels of directories near the root are spread over all shards", () =>
   }
 });
 
-test("elsewhere a directory is in the shard of its parent, but for one in about 256", () => {
-  const parent = { ino: inodeNumber(9, 300), parent: inodeNumber(5, 77) };
-  const elsewhere = shardsOf(parent).filter((shard) => shard !== 300 % 256);
-  expect(elsewhere.length).toBeGreaterThan(40);
-  expect(elsewhere.length).toBeLessThan(130);
-  expect(new Set(elsewhere).size).toBeGreaterThan(30);
+test("elsewhere a directory is in the shard of its parent", () => {
+  expect(new Set(shardsOf({ ino: inodeNumber(9, 300), parent: inodeNumber(5, 77) }))).toEqual(new Set([300 % 256]));
 });
 
 test.for([1, 2, 3, 28, 255, 256, 4_096])("a round visits each of %i shards once", (shardCount) => {

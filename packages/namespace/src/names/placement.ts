@@ -3,8 +3,8 @@
  *
  * The records of an inode are in the shard of its slot (the low 16 bits of its number). A file has
  * the slot of its directory. Most directories are in the shard of their parent, so nearly every
- * operation needs one shard only. Two levels near the root are spread, and so is one
- * directory in 256 elsewhere: else a large tree would stay in one shard.
+ * operation needs one shard only. Two levels near the root are spread. Mounts spread deeper
+ * directories by the amount of their work (vfs: shard-fills.ts).
  */
 import { bucketFolder, gatewayFolders, rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
@@ -14,9 +14,6 @@ import { nameHash } from "./cookie.ts";
 
 /** Each shard is a Raft group with a log, a state and caches of its own. */
 export const shardCountMax = 4_096;
-
-/** One directory in so many goes to another shard than its parent, away from the root. */
-const moveEvery = 256;
 
 /** A prime above `shardCountMax`, so it shares no factor with any number of shards. */
 const roundStep = 4_451;
@@ -64,13 +61,16 @@ export function shardOfNewDirectory(parent: Pick<Inode, "ino" | "parent">, name:
   if (shardCount === 1) return home;
   const hash = placeHash(parent.ino, name);
   if (isScattered) return (home + 1 + (hash % (shardCount - 1))) % shardCount;
-  return isSpread(parent, name) ? Math.floor(hash / moveEvery) % shardCount : home;
+  return isSpread(parent, name) ? (hash >>> 8) % shardCount : home;
 }
 
-/** Whether a new directory may go to any shard. No server relies on which one it is. */
+export function staysWithParent(name: Name): boolean {
+  return unspreadNames.has(name);
+}
+
+/** Whether its depth sends a new directory to any shard. No server relies on which one it is. */
 export function isSpread(parent: Pick<Inode, "ino" | "parent">, name: Name): boolean {
-  if (unspreadNames.has(name)) return false;
-  return parent.ino === rootInode || parent.parent === rootInode || placeHash(parent.ino, name) % moveEvery === 0;
+  return !staysWithParent(name) && (parent.ino === rootInode || parent.parent === rootInode);
 }
 
 /** The next one of a round that visits each shard once. Neighbours often share a node. */

@@ -19,6 +19,7 @@ import { quickError, quickErrorOf } from "../ports/quick-error.ts";
 import type { OpenUnlink, Remote } from "../ports/remote.ts";
 import type { Awaitable } from "../ports/vfs.ts";
 import type { Attempts } from "./attempts.ts";
+import { CopyPlaces } from "./copy-places.ts";
 import { CrashOrder } from "./crash-order.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
 import { LockGuard } from "./lock-guard.ts";
@@ -63,6 +64,7 @@ export class CommandRunner {
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
   readonly #uses: ShardUses;
   readonly order: CrashOrder;
+  readonly copies: CopyPlaces;
   readonly lockGuard: LockGuard = new LockGuard();
   /** What the last transaction has waited for. The others of its chain share that wait. */
   #awaitedSeq = 0;
@@ -89,6 +91,7 @@ export class CommandRunner {
     this.#durability = parts.durability;
     this.#uses = new ShardUses(parts.durability, parts.remote.placement.shardCount);
     this.order = new CrashOrder(parts.durability, this.#uses, parts.state, parts.remote.placement.shardCount);
+    this.copies = new CopyPlaces(parts.state, parts.remote);
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
     this.#handOver = parts.handOver;
@@ -185,8 +188,8 @@ export class CommandRunner {
    * Back-pressure: holds a result back while the memory of what is on its way is over its budget.
    */
   #held<T>(result: Awaitable<T>): Awaitable<T> {
-    if (result instanceof Promise) return result.then((value) => (this.#durability.hasRoom ? value : this.#whenRoom(value)));
-    return this.#durability.hasRoom ? result : this.#whenRoom(result);
+    if (result instanceof Promise) return result.then((value) => (this.#durability.isFree ? value : this.#whenRoom(value)));
+    return this.#durability.isFree ? result : this.#whenRoom(result);
   }
 
   /**
@@ -230,6 +233,7 @@ export class CommandRunner {
     if (command.isShared !== true) this.#applyAs(command, this.#durability.lastSeq);
     this.onChanged(command.ino, null);
     this.#durability.growLast(command.lengthBytes);
+    this.#numbers.fills.noteBytes(shardOf(command.ino, this.#remote.placement.shardCount), command.lengthBytes);
     this.#announce(command, this.#durability.lastSeq, runBytes);
   }
 
@@ -307,6 +311,8 @@ export class CommandRunner {
     const rangedIno = command.type === "write" && command.isShared === true ? command.ino : 0;
     const leasedIno = command.type === "write" && rangedIno === 0 ? command.ino : 0;
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden, rangedIno, leasedIno);
+    if (command.type === "write") this.#numbers.fills.noteBytes(this.#home, command.lengthBytes);
+    else if (command.type === "copyRange") this.copies.cloned(command.source, command.target);
     if ("mayFail" in command) this.#durability.mayFailSeq = seq;
     this.#uses.note(seq, this.#home, this.#home);
     const parts = payload?.parts ?? noPayload;
@@ -337,6 +343,8 @@ export class CommandRunner {
   }
 
   async #whenRoom<T>(value: T): Promise<T> {
+    const { pacer, hasRoom } = this.#durability;
+    if (hasRoom) await pacer?.whenPaid();
     while (!this.#durability.hasRoom) await this.#durability.whenRoom();
     return value;
   }

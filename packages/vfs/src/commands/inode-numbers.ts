@@ -14,11 +14,12 @@
  */
 import { inodeNumber, shardKeyOf } from "@cfs/core";
 import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
-import { isSpread, shardAfter, shardOf, shardOfNewDirectory } from "@cfs/namespace";
+import { isSpread, shardAfter, shardOf, shardOfNewDirectory, staysWithParent } from "@cfs/namespace";
 import type { FileKind } from "@cfs/namespace";
 import type { Leases } from "../leases/leases.ts";
 import { mustWait } from "../ports/miss.ts";
 import type { Remote } from "../ports/remote.ts";
+import { ShardFills } from "./shard-fills.ts";
 
 interface Range {
   next: number;
@@ -67,6 +68,9 @@ export class InodeNumbers {
   readonly #passed: Set<number> = new Set();
   /** The shard of the round that the last `peek` has tried; null if it has tried none. */
   #peekedShard: number | null = null;
+  /** The shard to which the last `peek` has sent a directory for the amount of work. */
+  #peekedTarget: number | null = null;
+  readonly fills: ShardFills = new ShardFills();
 
   constructor(parts: { readonly remote: Remote; readonly logger: Logger; readonly leases: Pick<Leases, "allows"> }) {
     this.#leases = parts.leases;
@@ -83,7 +87,7 @@ export class InodeNumbers {
     const home = shardOf(parent, shardCount);
     const wanted = beside === undefined ? null : shardOf(beside, shardCount);
     const isAway = beside !== undefined && wanted !== home;
-    this.#peekedShard = null;
+    this.#peekedShard = this.#peekedTarget = null;
     if (place.slot !== undefined) return nextOf(this.#ready(place.slot % shardCount), place.slot);
     if (kind === "directory" || isAway) {
       const shard = wanted ?? this.#shardFor(place, home);
@@ -105,9 +109,19 @@ export class InodeNumbers {
     const { shardCount, isScattered } = placement;
     if (shardCount === 1 || name === null) return home;
     const directory = { ino: parent, parent: above() };
-    if (isScattered || !isSpread(directory, name)) return shardOfNewDirectory(directory, name, placement);
+    if (isScattered || staysWithParent(name)) return shardOfNewDirectory(directory, name, placement);
+    if (isSpread(directory, name)) return this.#nextOfRound(() => shardOfNewDirectory(directory, name, placement));
+    // The name tells the mounts of a job apart.
+    const shard =
+      this.fills.shardFor(home) ?? this.#nextOfRound(() => shardOfNewDirectory(directory, name, { shardCount, isScattered: true }));
+    if (shard !== home || this.#peekedShard !== null) this.#peekedTarget = shard;
+    return shard;
+  }
+
+  #nextOfRound(first: () => number): number {
+    const { shardCount } = this.#remote.placement;
     const last = this.#round?.shard;
-    const due = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
+    const due = last === undefined ? first() : shardAfter(last, shardCount);
     const next = due === 0 && shardCount >= manyShardsMin ? shardAfter(due, shardCount) : due;
     const standIn = this.#standInFor(next);
     if (standIn === null) this.#peekedShard = next;
@@ -174,6 +188,8 @@ export class InodeNumbers {
     numbers.left--;
     if (range.next === range.end) numbers.ranges.shift();
     if (numbers.left * 2 < numbers.lastRangeCount) this.#askAhead(shard);
+    if (shard === this.#peekedTarget) this.fills.noteMoved(shard);
+    this.fills.noteInode(shard);
     if (this.#peekedShard !== null) this.#advanceRound(this.#peekedShard);
   }
 

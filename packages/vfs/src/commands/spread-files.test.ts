@@ -10,11 +10,11 @@ const directory = { ino: inodeNumber(5, 1), parent: 0, entryCount: 100 } as Inod
 
 function open(more: Partial<SpreadFilesParts["remote"]> = {}) {
   const remote = { placesRootFiles: true, placement: { shardCount: 4_096, isScattered: false }, ...more };
-  const files = new SpreadFiles({ remote, isShared: () => true, wasSharedWithin: () => true, parentOf: () => 0 });
+  const files = new SpreadFiles({ remote, isShared: () => true, wasSharedWithin: () => true });
   let handle = 10;
   /** Without a size the file stays open. */
   const isSpread = (sizeBytes?: number): boolean => {
-    const place = files.choose(directory, "name" as Name, 7);
+    const place = files.choose(directory, "name" as Name);
     files.created(++handle);
     if (sizeBytes !== undefined) files.closed(handle, sizeBytes);
     return place !== undefined;
@@ -30,13 +30,6 @@ test.each([
 ])("of 100 files of %s bytes, %i are spread", (sizeBytes, count) => {
   const { isSpread } = open();
   expect(Array.from({ length: 100 }, () => isSpread(sizeBytes)).filter(Boolean)).toHaveLength(count);
-});
-
-test("a copy from another directory of the same shard stays, and can share its data", () => {
-  const { files, isSpread } = open();
-  isSpread(1 << 30);
-  files.openedToRead(2, { ino: inodeNumber(9, 4_097), sizeBytes: 1 << 30 } as Inode, 7);
-  expect([isSpread(), isSpread()]).toEqual([false, true]);
 });
 
 test("none goes to a dark shard, and a single server spreads none", () => {

@@ -11,8 +11,8 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { shardAfter, shardOf, shardOfNewDirectory } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Remote } from "../ports/remote.ts";
+import { largeBytes } from "./copy-places.ts";
 
-const largeBytes = 1 << 20;
 const inShared = { entriesMin: 8, priceBytes: 4 << 20 };
 /** Files that take long leave pauses between the creates. The others may also be gone by now. */
 const inTurns = { entriesMin: 256, priceBytes: 32 << 20 };
@@ -30,16 +30,12 @@ export interface SpreadFilesParts {
   readonly isShared: (directory: InodeNumber) => boolean;
   /** Another mount has taken the directory from this one, to change it. */
   readonly wasSharedWithin: (directory: InodeNumber, spanMs: number) => boolean;
-  /** 0 if the cache does not know it. */
-  readonly parentOf: (ino: InodeNumber) => InodeNumber | 0;
 }
 
 export class SpreadFiles {
   readonly #parts: SpreadFilesParts;
   /** The open handles that have created their files. */
   readonly #creators: Set<number> = new Set();
-  /** The last large file that was opened to read, until its close or the next create. */
-  #source: { readonly handle: number; readonly ino: InodeNumber; readonly pid: number | undefined } | null = null;
   #creditBytes: number = creditBytesMax;
   #isGuessing = true;
   /** The next shard comes first. */
@@ -51,15 +47,16 @@ export class SpreadFiles {
     this.#parts = parts;
   }
 
+  /** The next file has its place already. */
+  skip(): void {
+    this.#priceBytes = 0;
+  }
+
   /** An inode number in the shard for the next file. Undefined: it stays with its directory. */
-  choose(directory: Inode, name: Name, pid: number | undefined): InodeNumber | undefined {
+  choose(directory: Inode, name: Name): InodeNumber | undefined {
     const { remote, isShared, wasSharedWithin } = this.#parts;
     this.#priceBytes = 0;
     if (remote.placesRootFiles !== true) return undefined;
-    // `cp` opens its source first, and can share its data only inside one shard.
-    const source = this.#source?.pid === pid ? this.#source?.ino : undefined;
-    if (source !== undefined && (this.#ifAway(source, directory) === undefined || this.#isNamedBeside(source, directory)))
-      return this.#ifAway(source, directory);
     if (directory.entryCount < inShared.entriesMin || this.#creditBytes < inShared.priceBytes) return undefined;
     const terms = isShared(directory.ino) ? inShared : inTurns;
     if (directory.entryCount < terms.entriesMin || this.#creditBytes < terms.priceBytes) return undefined;
@@ -68,12 +65,6 @@ export class SpreadFiles {
     if (this.#round.length === 0) this.#beginRound(directory, name);
     this.#priceBytes = terms.priceBytes;
     return this.#ifAway(inodeNumber(1, this.#round[0] ?? 0), directory);
-  }
-
-  /** The file would lie in the shard of this directory, if it had stayed with its own. */
-  #isNamedBeside(ino: InodeNumber, directory: Inode): boolean {
-    const [parent, { shardCount }] = [this.#parts.parentOf(ino), this.#parts.remote.placement];
-    return parent !== 0 && shardOf(parent, shardCount) === shardOf(directory.ino, shardCount);
   }
 
   /** All nodes apply the entries of the first shard. */
@@ -94,19 +85,13 @@ export class SpreadFiles {
   /** The file of the last choice exists now. */
   created(handle: number): void {
     this.#creators.add(handle);
-    this.#source = null;
     if (this.#priceBytes === 0) return;
     this.#creditBytes = Math.max(0, this.#creditBytes - this.#priceBytes);
     this.#priceBytes = 0;
     this.#round.push(...this.#round.splice(0, 1));
   }
 
-  openedToRead(handle: number, { ino, sizeBytes }: Inode, pid: number | undefined): void {
-    if (sizeBytes >= largeBytes) this.#source = { handle, ino, pid };
-  }
-
   closed(handle: number, sizeBytes: number | undefined): void {
-    if (this.#source?.handle === handle) this.#source = null;
     if (!this.#creators.delete(handle) || sizeBytes === undefined) return;
     const before = this.#isGuessing ? 0 : this.#creditBytes;
     this.#isGuessing = false;

@@ -119,7 +119,6 @@ export class OpenFiles {
       remote: parts.remote,
       isShared: (directory) => parts.leases.isShared(directory) || parts.leases.isContested(directory),
       wasSharedWithin: (directory, spanMs) => parts.leases.isContested(directory, spanMs),
-      parentOf: (ino) => parts.state.peekInode(ino)?.parent ?? 0,
     });
     this.#options = options;
     const { handOver } = parts;
@@ -222,6 +221,7 @@ export class OpenFiles {
     if (canWrite(file)) this.noteClose(file);
     this.#writers.delete(handle);
     this.#dropping.delete(handle);
+    this.#commands.copies.closed(handle);
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     this.#references.removeOpen(file.ino);
@@ -302,7 +302,7 @@ export class OpenFiles {
     const wasEmpty = (flags & openTruncate) !== 0 || inode.sizeBytes === 0;
     if (isWriting(flags)) this.#writers.set(file.handle, { directory: this.#state.peekInode(inode.ino)?.parent ?? 0, wasEmpty });
     if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
-    else this.#spread.openedToRead(file.handle, inode, caller.pid);
+    else this.#commands.copies.openedToRead(file.handle, inode, caller.pid);
     this.#uses.opened(inode);
     return file;
   }

@@ -245,8 +245,15 @@ export class Tree {
     // A file without a name is written once as a rule, and its link would be a second transaction.
     const isRootFile = parent === rootInode && kind === "file" && name !== null && beside === undefined;
     const slot = isRootFile ? this.#slotInRoot(name) : undefined;
-    const away = spread === undefined || name === null || isRootFile ? beside : (beside ?? this.#spreadPlace(spread, parent, name, caller));
+    const { copies } = this.#commands;
+    const original = kind === "directory" && name !== null && beside === undefined ? copies.originalOf(parent, name) : undefined;
+    const away =
+      spread === undefined || name === null || isRootFile
+        ? (beside ?? original)
+        : (beside ?? this.#spreadPlace(spread, parent, name, caller));
     const ino = this.#commands.applyNew({ kind, parent, name, beside: away, slot }, make);
+    if (original !== undefined) copies.copiedDirectory(ino, original);
+    else if (spread !== undefined) copies.created(ino, parent, caller.pid);
     if (isRootFile) this.#rootFiles.noteMade();
     charge?.();
     this.#quotas.placed(ino, parent);
@@ -262,7 +269,8 @@ export class Tree {
   /** The same for a file that is spread. Without a cached directory the step runs again anyway. */
   #spreadPlace(spread: SpreadFiles, parent: InodeNumber, name: Name, caller: Caller): InodeNumber | undefined {
     const directory = this.#state.peekInode(parent)?.inode;
-    const place = directory ? spread.choose(directory, name, caller.pid) : undefined;
+    spread.skip();
+    const place = directory ? (this.#commands.copies.besideFile(parent, name, caller.pid) ?? spread.choose(directory, name)) : undefined;
     return place === undefined || this.#isTaken(parent, name) ? undefined : place;
   }
 

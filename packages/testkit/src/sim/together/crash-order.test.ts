@@ -92,7 +92,9 @@ test.each<[string, "the same" | "another", Publish]>([
     for (const path of ["a", "a/b", "a/b/tmp", "a/b/tmp/parts"]) await shell.mkdir(path);
     for (let at = 0; ; at++) {
       const path = `a/b/tmp/parts/${at}`;
-      await shell.mkdir(path);
+      // Its first depth places it.
+      await shell.mkdir(`a/${at}`);
+      await shell.rename(`a/${at}`, path);
       const isSpread = (await shardAt(path)) !== (await shardAt("a/b"));
       if (isSpread && ((await serverAt(path)) === (await serverAt("a/b"))) === (server === "the same")) return path;
     }
