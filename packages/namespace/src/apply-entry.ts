@@ -13,6 +13,7 @@
 import type { ClientId } from "@cfs/core";
 import { applyCommand } from "./apply.ts";
 import type { Command } from "./commands.ts";
+import { applyGroup, brokenOff } from "./operations/group.ts";
 import { fail, postponed } from "./outcome.ts";
 import type { KvState } from "./state/kv-state.ts";
 import { failuresMax } from "./state/records.ts";
@@ -53,8 +54,16 @@ export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryP
   if (clientId === null) return applyHere(state, command, context);
   const session = state.session(clientId);
   if (session === null) return fail("STALE_HANDLE");
-  if (seq <= session.seq) return formerOutcome(session, seq);
+  if (seq <= session.seq) return command.type === "group" ? brokenOff() : formerOutcome(session, seq);
   if (seq - entry.seqCount !== session.seq) return fail("AGAIN");
+  if (command.type === "group")
+    return applyGroup(state, command, {
+      isLocked: (member) => isLocked(state, member, context),
+      apply: (member) => {
+        const seqCount = member.seq - (state.session(clientId)?.seq ?? 0);
+        return applyEntry(state, { clientId, seq: member.seq, seqCount, command: member.command }, { index, term });
+      },
+    });
   const outcome = applyHere(state, command, context);
   if (outcome.postponed !== undefined) return outcome;
   state.setSession(clientId, session);
@@ -70,6 +79,15 @@ export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryP
 function formerOutcome({ failures }: Session, seq: number): Outcome {
   if (failures.length === failuresMax && seq < (failures[0]?.seq ?? 0)) return fail("IO");
   return { errno: failures.find((failure) => failure.seq === seq)?.errno ?? 0 };
+}
+
+function isLocked(state: KvState, command: Command, context: ApplyContext): boolean {
+  try {
+    return isInTheWay(state, command, context);
+  } catch (reason) {
+    if (reason instanceof NotCached) return false;
+    throw reason;
+  }
 }
 
 function applyHere(state: KvState, command: Command, context: ApplyContext): Outcome {

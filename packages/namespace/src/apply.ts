@@ -46,6 +46,7 @@ import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
+import { fail } from "./outcome.ts";
 import { changeQuotas } from "./quotas/change-quotas.ts";
 import { changeSnapshots } from "./snapshots/change-snapshots.ts";
 import { changeScreening } from "./screening/frozen-state.ts";
@@ -102,6 +103,9 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return setSuspension(state, command);
     case "writeSegment":
       return writeSegment(state, command, context);
+    // Its members need their session (apply-entry.ts).
+    case "group":
+      return fail("INVALID");
     case "publish":
       return publish(state, command);
     case "relocate":

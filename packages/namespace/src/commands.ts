@@ -17,6 +17,7 @@ import type { ChangeDedupe } from "./dedupe/dedupe-records.ts";
 import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { ChangeScreening } from "./screening/screening-format.ts";
 import type { CompareReplicas } from "./state/comparison.ts";
+import type { Group } from "./format/group-format.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeQuotas } from "./quotas/quota-records.ts";
@@ -457,6 +458,7 @@ export type Command =
   | SetSuspension
   | CountCommand
   | WriteSegment
+  | Group
   | Publish
   | Relocate
   | DropSegment

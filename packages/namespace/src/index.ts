@@ -86,6 +86,7 @@ export {
   rulesWithLineage,
   rulesWithRootFiles,
   rulesWithSharedWork,
+  rulesWithGroups,
   rulesWithJoinedReaps,
   rulesWithSpreading,
   rulesWithStamps,
@@ -197,6 +198,8 @@ export type * from "./trust/trust-records.ts";
 export { auditLinesMax, enrolmentsMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
+export type { GroupMember } from "./format/group-format.ts";
+export { mayJoinGroup, ungrouped } from "./operations/group.ts";
 export type { Entry, SentCommand } from "./apply-entry.ts";
 export { OverlayKv } from "./kv/overlay-kv.ts";
 export { KeySpace } from "./kv/key-space.ts";

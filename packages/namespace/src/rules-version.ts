@@ -139,6 +139,8 @@ export const rulesWithSixLeaders: number = 11;
 export const rulesWithViewFacts: number = 11;
 /** The first version in which an unlink can reap its file. */
 export const rulesWithJoinedReaps: number = 12;
+/** The first version in which a mount packs many files into one segment. */
+export const rulesWithGroups: number = 12;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -5,6 +5,7 @@
  * Invariant: only entries that follow the state without a gap are applied. Those that the replica
  * does not know as committed count too, because a lost leader may have acknowledged them.
  */
+import { ungrouped } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 import { decodeConfiguration, entryKinds } from "raft-ts";
 import type { Configuration, Entry, LogPosition, SnapshotMeta } from "raft-ts";
@@ -79,6 +80,6 @@ export class GroupRemains {
     for (const { index, term, kind, data } of [...this.#entries.values()].sort((one, other) => one.index - other.index))
       if (kind === entryKinds.command)
         for (const { command, payloadOffsetBytes = 0 } of decodeEntries(decodeEnvelope(data).command))
-          yield { index, term, command, payloadOffsetBytes };
+          for (const one of ungrouped(command)) yield { index, term, command: one, payloadOffsetBytes };
   }
 }

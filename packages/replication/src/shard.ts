@@ -224,9 +224,12 @@ export class Shard {
     this.#scheduleCheckpoint();
     try {
       const entry = encodeEntry(proposal);
-      return await (this.#mayShare(proposal)
+      const committed = await (this.#mayShare(proposal)
         ? this.#bundler.add(entry, proposal.payload, plainTypes.has(proposal.command.type))
         : this.#bundler.alone(entry, proposal.payload));
+      // As a lost command: those behind it must not wait for its number.
+      if (committed.outcome.isBrokenOff === true) throw new CfsError("AGAIN", "a group of commands has met a change of another mount");
+      return committed;
     } finally {
       this.#pending--;
       this.#parts.window.leave();

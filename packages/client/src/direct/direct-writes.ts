@@ -19,7 +19,7 @@ import type { BlockLinksParts } from "./block-links.ts";
 import { StreamAllotments } from "./stream-allotments.ts";
 
 export interface DirectWritesParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers" | "takesStreams" | "backlog">;
+  readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers" | "takesStreams" | "takesFiles" | "backlog">;
   /** For fragments. Reads would push these large buffers out of a shared pool. */
   readonly packMemory: PayloadPool;
   /** HOST:PORT at which a single server takes streams. Default: it packs all writes itself. */
@@ -83,8 +83,15 @@ export class DirectWrites implements SegmentSender {
     return this.#parts.clock.monotonicMs() < this.#restEndsMs;
   }
 
-  takes({ lengthBytes, isShared }: Parameters<SegmentSender["takes"]>[0]): boolean {
+  get takesFiles(): boolean {
+    const { remote } = this.#parts;
+    return remote.hasOthers && remote.takesFiles && !this.#isResting;
+  }
+
+  takes({ offsetBytes, lengthBytes, isShared }: Parameters<SegmentSender["takes"]>[0]): boolean {
     const { remote, singleAddress } = this.#parts;
+    // More files may follow one that begins.
+    if (offsetBytes === 0 && this.takesFiles) return true;
     if (remote.hasOthers) return (lengthBytes >= this.#writeBytesMin || isShared === true) && !this.#isResting;
     return (
       lengthBytes >= this.#writeBytesMin && isShared !== true && singleAddress !== undefined && remote.takesStreams && !this.#isResting
@@ -101,7 +108,7 @@ export class DirectWrites implements SegmentSender {
       }
     };
     return this.#budget.run(bytesOf(segments.flatMap(({ pieces }) => pieces)), async () => {
-      const allotments = await Promise.all(segments.map(({ pieces }) => attempt(() => this.#allotments.take(pieces, signal))));
+      const allotments = await Promise.all(segments.map(({ pieces, tree }) => attempt(() => this.#allotments.take(pieces, signal, tree))));
       const waiting: { readonly segment: OutgoingSegment; readonly packed: Packed | null }[] = [];
       const stored: Promise<SentSegment>[] = [];
       for (const [at, segment] of segments.entries()) {

@@ -4,7 +4,7 @@
  * Invariants: a segment's record appears in the same command as the extents that point at it; a drive holds at most one of its fragments.
  * publish swaps a range only where the file still has the very bytes that were packed; what was overwritten meanwhile stays as it is.
  */
-import type { ErrorCode, InodeNumber } from "@cfs/core";
+import type { ErrorCode, InodeNumber, SegmentId } from "@cfs/core";
 import type { DropSegment, NewSegment, Publish, Relocate, Swap } from "../commands.ts";
 import { carryFingerprints, forgetChunks } from "../dedupe/chunk-index.ts";
 import { isCached } from "../keep/cache-marks.ts";
@@ -90,14 +90,27 @@ function areOfCaches(state: State, references: readonly NewReference[]): boolean
   return references.length > 0 && references.every(isOfCache);
 }
 
+/** For a segment whose files did not exist when it was added. */
+export function markIfOfCaches(state: State, content: ContentState, id: SegmentId, references: readonly NewReference[]): void {
+  const segment = content.segment(id);
+  if (segment === null || !areOfCaches(state, references)) return;
+  content.setSegment(id, { ...segment, isOfCache: true });
+}
+
 /** Without references yet, so it is a candidate until the extents of the same command, `references`, point at it. */
-export function addSegment(state: State, content: ContentState, added: NewSegment, references: readonly NewReference[]): Segment {
+export function addSegment(
+  state: State,
+  content: ContentState,
+  added: NewSegment,
+  references: readonly NewReference[],
+  isOfCache: boolean = areOfCaches(state, references),
+): Segment {
   const { id, k, m, fragmentBytes, segmentBytes } = added;
   const chunks = added.chunks.map((chunk) => ({ ...chunk, refs: 0, extentBytes: 0 }));
   const places = added.places.slice();
   const isShared = !hasOneHomeEach(references);
   const plain: Segment = { id, generation: 1, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes: 0, isShared };
-  const segment: Segment = areOfCaches(state, references) ? { ...plain, isOfCache: true } : plain;
+  const segment: Segment = isOfCache ? { ...plain, isOfCache: true } : plain;
   if (added.hasOwnCode) segment.hasOwnCode = true;
   if (added.stamp !== undefined) segment.stamp = added.stamp;
   noteSpread(content, segment);

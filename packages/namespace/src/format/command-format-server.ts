@@ -27,6 +27,7 @@ import { readChangeTrees, writeChangeTrees } from "../trees/tree-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
 import { readPlace, readSegmentId, writePlace } from "./content-format.ts";
+import type { Group } from "./group-format.ts";
 import { readMend, writeMend } from "./mend-format.ts";
 import { readNewSegment, readSwap, writeNewSegment, writeSwap } from "./publish-format.ts";
 import { readList } from "./record-codec.ts";
@@ -43,7 +44,7 @@ import {
   writeSpreading,
 } from "./system-format.ts";
 
-export type ServerCommand = Exclude<Command, ClientCommand>;
+export type ServerCommand = Exclude<Command, ClientCommand | Group>;
 
 /** On disk: never changed, never used again. */
 const typeNumbers = {

@@ -9,11 +9,12 @@
  * fields of a decoded command are views of it: `applyCommand` copies what it keeps.
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
-import type { Allocate, Command, CopyRange, Link, MakeNode, Rename, SetAttributes, SetXattr, Unlink } from "../commands.ts";
+import type { Allocate, ClientCommand, Command, CopyRange, Link, MakeNode, Rename, SetAttributes, SetXattr, Unlink } from "../commands.ts";
 import { readCut } from "../snapshots/snapshot-format.ts";
 import { inodeFlagsMax } from "../state/records.ts";
 import { readServerCommand, writeServerCommand } from "./command-format-server.ts";
 import { readChange, readFlags, readName, readOptionalMoment, readWrite, writeChange, writeMoment, writeWrite } from "./command-parts.ts";
+import { readGroup, writeGroup } from "./group-format.ts";
 import { corrupt, readId, readInodeNumber, readKind, readMode, writeKind } from "./record-format.ts";
 
 /** On disk and on the wire: never changed, never used again. Server commands begin at 32. */
@@ -39,6 +40,7 @@ const concurrentPrefix = 20;
 /** A shard, and then a link, an unlink or a rename with that `via`. */
 const commandVia = 15;
 const firstServerType = 32;
+const groupType = 140;
 const actions = ["reserve", "punch", "zero"] as const;
 const shared = new ByteWriter(16_384);
 
@@ -234,6 +236,8 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
     case "reap":
       writer.u8(typeNumbers.reap).varint(command.ino);
       return undefined;
+    case "group":
+      return writeGroup(writer.u8(groupType), command, writeCommand);
     default:
       return writeServerCommand(writer, command);
   }
@@ -249,13 +253,18 @@ function readVia(reader: ByteReader): Link | Unlink | Rename {
 /** Reads one command where the reader stands. */
 export function readCommand(reader: ByteReader): Command {
   const type = reader.u8();
+  if (type === groupType) return readGroup(reader, () => readClientCommand(reader, reader.u8()));
+  return type < firstServerType ? readClientCommand(reader, type) : readServerCommand(reader, type);
+}
+
+function readClientCommand(reader: ByteReader, type: number): ClientCommand {
   if (type !== concurrentPrefix) return readOfType(reader, type);
   const command = readOfType(reader, reader.u8());
   const isOfNames = command.type === "makeNode" || command.type === "link" || command.type === "unlink" || command.type === "rename";
   return isOfNames ? { ...command, isConcurrent: true } : corrupt(`a ${command.type} command is marked as a change of names`);
 }
 
-function readOfType(reader: ByteReader, type: number): Command {
+function readOfType(reader: ByteReader, type: number): ClientCommand {
   switch (type) {
     case typeNumbers.makeNode:
       return readMakeNode(reader);
@@ -286,7 +295,7 @@ function readOfType(reader: ByteReader, type: number): Command {
     case typeNumbers.setFlags:
       return { type: "setFlags", ino: readInodeNumber(reader), flags: readFlags(reader, inodeFlagsMax), ...readChange(reader) };
     default:
-      return type < firstServerType ? corrupt(`a command has the unknown type ${type}`) : readServerCommand(reader, type);
+      return corrupt(`a command has the unknown type ${type}`);
   }
 }
 

@@ -39,7 +39,7 @@ function writesError(state: State, command: WriteSegment, context: ApplyContext)
 }
 
 /** Where the writes put the chunks. */
-function* referencesOf(writes: readonly Write[]): Generator<NewReference> {
+export function* referencesOf(writes: readonly Write[]): Generator<NewReference> {
   for (const { ino, offsetBytes, source } of writes) {
     if (source.kind !== "extents") continue;
     let at = offsetBytes;

@@ -200,4 +200,8 @@ export interface Outcome {
   readonly postponed?: "elsewhere" | "locked" | "changed";
   /** Of `prepare` and `decide`: the records of this shard that the transaction changes, as it leaves them. */
   readonly changes?: readonly RecordCopy[];
+  /** Of a group: one for each member that has used its number. */
+  readonly errnos?: readonly number[];
+  /** The rest of a group can never be applied, and so neither can the commands behind it. */
+  readonly isBrokenOff?: true;
 }

@@ -379,6 +379,13 @@ export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({ type: fc.constant("grantInodes" as const), clientId: clientIds, count: safe }),
   fc.record({ type: fc.constant("writeSegment" as const), segment: newSegments, writes: fc.array(writes, { maxLength: 3 }) }),
   fc.record({
+    type: fc.constant("group" as const),
+    segment: newSegments,
+    members: fc
+      .array(fc.oneof(writes, copyRanges), { maxLength: 3 })
+      .map((all) => all.map((command, at) => ({ seq: 1 + at * at, command }))),
+  }),
+  fc.record({
     type: fc.constant("publish" as const),
     segment: newSegments,
     swaps: fc.array(fc.record({ ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe, from: sources, to: sources }), { maxLength: 4 }),

@@ -6,6 +6,7 @@ import {
   rulesWithRepeatedClaims,
   rulesWithRootFiles,
   rulesWithSharedWork,
+  rulesWithGroups,
   rulesWithJoinedReaps,
   rulesWithStamps,
   rulesWithStreams,
@@ -37,6 +38,8 @@ export abstract class ClusterFacts extends SessionQueries {
   hasChains = false;
   /** All servers give open allotments. */
   takesStreams = false;
+  /** All servers take groups with other commands between their writes. */
+  takesFiles = false;
   /** All servers give read plans for files in snapshots. */
   plansViews: boolean = false;
   #knowsRootFiles = false;
@@ -60,6 +63,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
     this.sharesWork = rulesVersion >= rulesWithSharedWork;
     this.joinsReaps = rulesVersion >= rulesWithJoinedReaps;
+    this.takesFiles = rulesVersion >= rulesWithGroups;
     this.takesStreams = rulesVersion >= rulesWithStreams;
     this.plansViews = rulesVersion >= rulesWithViewPlans;
     this.namesBlocks = rulesVersion >= rulesWithStamps;
@@ -85,6 +89,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
     this.joinsReaps ||= rulesVersion >= rulesWithJoinedReaps;
     this.hasChains ||= rulesVersion >= rulesWithChains;
+    this.takesFiles ||= rulesVersion >= rulesWithGroups;
     this.takesStreams ||= rulesVersion >= rulesWithStreams;
     this.plansViews ||= rulesVersion >= rulesWithViewPlans;
     this.namesBlocks ||= rulesVersion >= rulesWithStamps;

@@ -1,16 +1,17 @@
 /** The commands of a mount from `submit` until they are durable, and the lanes that take them. */
 import { assert, shardKeyCount } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
+import { homeShardOf, mayJoinGroup } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { Basis, Crossed, RemoteListener } from "@cfs/vfs";
+import { hasPayload } from "../format/allotment-format.ts";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingUnlink } from "./growing-unlink.ts";
 import { GrowingWrite } from "./growing-write.ts";
 import { fates } from "./kept-changes.ts";
 import type { Lane } from "./lane.ts";
 import type { Lanes } from "./lanes.ts";
-import type { SegmentSender } from "./packed-writes.ts";
+import type { Packable, SegmentSender } from "./packed-group.ts";
 import type { SessionClientParts } from "./session-parts.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
@@ -82,9 +83,16 @@ export class CommandStream {
   }
 
   #send(unsettled: UnsettledCommand, command: ClientCommand): void {
+    this.lanes?.command(unsettled, this.#packable(unsettled, command));
+  }
+
+  #packable({ slot, isCrossing, basis }: UnsettledCommand, command: ClientCommand): Packable | null {
     const { sender, placement } = this.#session;
-    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command) === true;
-    this.lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
+    if (sender === null) return null;
+    const shard = slot % placement.shardCount;
+    const mayBegin = hasPayload(command) && sender.takes(command);
+    const mayJoin = mayBegin || (sender.takesFiles === true && !isCrossing && mayJoinGroup(command, shard, placement.shardCount));
+    return mayJoin ? { sender, command, shard, mayBegin, tree: basis?.tree } : null;
   }
 
   /** The lanes, for something that must come behind all commands. */

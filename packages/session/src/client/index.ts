@@ -8,7 +8,7 @@ export type { Answer, ViewQueries } from "./session-queries.ts";
 export { electedText, ServerAddresses } from "./server-addresses.ts";
 export { SessionClient } from "./session-client.ts";
 export type { SessionClientOptions, SessionClientParts } from "./session-parts.ts";
-export type { OutgoingSegment, SegmentSender, SentSegment } from "./packed-writes.ts";
+export type { OutgoingSegment, SegmentSender, SentSegment } from "./packed-group.ts";
 export type { SegmentPiece } from "../writes/write-group.ts";
 export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";
 export { finalCodes } from "./reconnects.ts";

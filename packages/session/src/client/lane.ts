@@ -4,7 +4,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 import { OutgoingFrames } from "./outgoing-frames.ts";
 import type { OutgoingFramesParts } from "./outgoing-frames.ts";
 import { PackedWrites } from "./packed-writes.ts";
-import type { Packable } from "./packed-writes.ts";
+import type { Packable } from "./packed-group.ts";
 import { PassingReleases } from "./passing-releases.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 

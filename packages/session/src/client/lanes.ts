@@ -17,7 +17,7 @@ import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { DarkShards, isDispensable } from "./dark-shards.ts";
 import type { Lane, Order, Ordered } from "./lane.ts";
-import type { Packable } from "./packed-writes.ts";
+import type { Packable } from "./packed-group.ts";
 import { tracedFrame } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 

@@ -12,7 +12,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 /** How long a frame waits for company, milliseconds; and how much company is enough. */
 export const lazyMs = 15;
 /** The wait for so long after two close batches with so many frames that nobody has asked for. */
-const streamMs = 100;
+export const streamMs = 100;
 const streamFramesMin = 4;
 const lazyBytesMax = 1 << 20;
 const lazyFramesMax = 256;

@@ -8,7 +8,7 @@ import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
 import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Lane } from "./lane.ts";
-import type { SegmentSender, SentSegment } from "./packed-writes.ts";
+import type { SegmentSender, SentSegment } from "./packed-group.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
 const frameOf = (seq: number): Frame => ({ head: Uint8Array.of(seq), payload: [] });
@@ -17,7 +17,7 @@ function bed() {
   const [sent, clock] = [[] as string[], new ManualClock()];
   const send = ({ head }: Frame): void => {
     const message = head.length === 1 ? null : decodeClientMessage(head);
-    sent.push(message?.type === "packed" ? `${message.token}:${message.writes.map(({ seq }) => seq).join()}` : `${head[0]}`);
+    sent.push(message?.type === "packed" ? `${message.token}:${message.members.map(({ seq }) => seq).join()}` : `${head[0]}`);
   };
   const lane = new Lane({ clock, logger: silentLogger }, { send, flush: () => undefined, queuedBytes: 0 } as unknown as Connection);
   const batches: ((tokens: SentSegment[]) => void)[] = [];
@@ -43,7 +43,7 @@ function bed() {
         source: { kind: "payload" },
         ...flags,
       };
-      lane.writes.add(seq, frameOf(seq), { sender, command, shardCount: 2 }, seq - 1);
+      lane.writes.add(seq, frameOf(seq), { sender, command, shard, mayBegin: true }, seq - 1);
     },
     /** Returns what has left since the last call. */
     end: async (batch: number, ...tokens: SentSegment[]): Promise<string[]> => {

@@ -1,65 +1,17 @@
 /**
- * Collects the large writes of one lane into groups, which the mount stores as segments itself.
+ * Collects the commands of one lane into groups, whose writes the mount stores as segments itself.
  *
- * The writes of a group leave without payload: with the request to store its segment, or as one
- * frame after it. If the store fails, they leave as they are.
- * Invariant: the server takes all frames and writes in the order in which they came.
+ * The commands of a group leave without payloads: with the request to store its segment, or as one
+ * frame after it. If the group stays small or the store fails, they leave as they are.
+ * Invariant: the server takes all frames and commands in the order in which they came.
  */
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
-import type { InodeNumber, Span } from "@cfs/core";
-import { shardOf } from "@cfs/namespace";
-import type { Write } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
-import { allottedBytesMax } from "../format/allotment-format.ts";
-import type { JoinedWrites, NumberedWrite } from "../format/allotment-format.ts";
-import { encodeClientMessage } from "../format/session-format.ts";
-import { WriteGroup } from "../writes/write-group.ts";
-import type { SegmentPiece } from "../writes/write-group.ts";
-import { lazyMs } from "./outgoing-frames.ts";
+import { allottedBytesMax, groupCommandBytesMax, hasPayload } from "../format/allotment-format.ts";
+import { lazyMs, streamMs } from "./outgoing-frames.ts";
 import type { OutgoingFrames, OutgoingFramesParts } from "./outgoing-frames.ts";
-import { tracedFrame } from "./unsettled-commands.ts";
-import type { TracedFrame } from "./unsettled-commands.ts";
-
-export interface OutgoingSegment {
-  readonly pieces: readonly SegmentPiece[];
-  /** Missing: its writes have to wait for other frames. */
-  readonly joined?: JoinedWrites;
-}
-
-/** The token of a stored segment. True: the server has its writes too. Null: it has neither. */
-export type SentSegment = string | true | null;
-
-/** Packs segments and brings their fragments to the nodes. */
-export interface SegmentSender {
-  /** Smaller groups go through the serving node. */
-  readonly groupBytesMin: number;
-  /** Whether the write should join a group now. */
-  takes(write: Pick<Write, "lengthBytes" | "isShared">): boolean;
-  /** How large the segments of a stream into the file may be. 0: as large as others. */
-  streamBytesOf?(ino: InodeNumber): number;
-  /** Stores segments of one serving node. `signal`: the connection has ended. */
-  send(segments: readonly OutgoingSegment[], signal: AbortSignal): Promise<readonly SentSegment[]>;
-}
-
-class Group extends WriteGroup<NumberedWrite & { readonly frame: TracedFrame }> {
-  readonly sender: SegmentSender;
-  readonly afterSeq: number;
-  /** What leaves for the group; null until that is known. */
-  frames: readonly Frame[] | null = null;
-
-  constructor(shard: number, sender: SegmentSender, afterSeq: number) {
-    super(shard, sender.groupBytesMin, allottedBytesMax, (ino) => sender.streamBytesOf?.(ino) ?? 0);
-    this.sender = sender;
-    this.afterSeq = afterSeq;
-  }
-}
-
-/** A write that may join a group. */
-export interface Packable {
-  readonly sender: SegmentSender;
-  readonly command: Write;
-  readonly shardCount: number;
-}
+import { PackedGroup } from "./packed-group.ts";
+import type { Packable } from "./packed-group.ts";
 
 /** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
 const batchGroups = 8;
@@ -73,15 +25,17 @@ const streamWaitsMax = 20;
 /** Each of many writers fills its group slowly, and together they would flood the log. */
 const sharedLazyMs = 1_000;
 
+type Queued = Pick<PackedGroup, "frames" | "hasWaited">;
+
 export class PackedWrites {
   readonly #parts: OutgoingFramesParts;
   readonly #out: OutgoingFrames;
   readonly #stop = new AbortController();
-  readonly #queue: Fifo<Pick<Group, "frames">> = new Fifo();
+  readonly #queue: Fifo<Queued> = new Fifo();
   /** Complete groups that wait for their start. */
-  readonly #ready: Group[] = [];
+  readonly #ready: PackedGroup[] = [];
   /** The last of the queue, while it can grow. */
-  #open: Group | null = null;
+  #open: PackedGroup | null = null;
   /** The last group and the last batch start as soon as they can, also if they are not full. */
   #isDue = false;
   #cancelWait: (() => void) | null = null;
@@ -92,28 +46,34 @@ export class PackedWrites {
     this.#out = out;
   }
 
-  /** Any frame but a write that may join a group. */
+  /** Any frame that cannot be in a group. */
   pass(frame: Frame, isLazy: boolean): void {
     if (this.#open !== null) {
       this.#seal();
       this.#advance(isLazy);
     }
-    if (this.#queue.length > 0) this.#queue.push({ frames: [frame] });
+    if (this.#queue.length > 0) this.#queue.push({ frames: [frame], hasWaited: false });
     else if (isLazy) this.#out.sendLazily(frame);
     else this.#out.send(frame);
   }
 
   /** `afterSeq`: the command before this one on the lane. */
-  add(seq: number, frame: Frame, { sender, command, shardCount }: Packable, afterSeq: number): void {
-    if (command.lengthBytes > allottedBytesMax) return this.pass(frame, true);
-    const shard = shardOf(command.ino, shardCount);
-    if (this.#open?.takes(shard, command.lengthBytes, command) === false) this.#seal();
-    if (this.#open === null) {
-      this.#open = new Group(shard, sender, afterSeq);
-      this.#queue.push(this.#open);
-      this.#cancelWait = this.#parts.clock.after(command.isShared === true ? sharedLazyMs : lazyMs, () => this.#endWait());
+  add(seq: number, frame: Frame, packable: Packable, afterSeq: number): void {
+    const { command, mayBegin } = packable;
+    if (frame.head.length > groupCommandBytesMax || (hasPayload(command) && command.lengthBytes > allottedBytesMax))
+      return this.pass(frame, true);
+    if (this.#open?.hasPlaceFor(packable, frame) === false) {
+      this.#seal();
+      this.#advance(true);
     }
-    this.#open.add({ seq, command, frame }, command.lengthBytes);
+    if (this.#open === null) {
+      // Behind a group it has to wait anyway, and as a frame it would part two groups.
+      if (!mayBegin && this.#queue.length === 0) return this.pass(frame, true);
+      this.#open = new PackedGroup(packable, afterSeq);
+      this.#queue.push(this.#open);
+      this.#cancelWait = this.#parts.clock.after("isShared" in command ? sharedLazyMs : lazyMs, () => this.#endWait());
+    }
+    this.#open.join(seq, frame, packable);
     if (this.#open.isFull) this.#seal();
     this.#advance(true);
   }
@@ -128,9 +88,12 @@ export class PackedWrites {
   /** While batches are under way, the group loses no time by waiting. */
   #endWait(seenBytes = 0, streamWaitCount = 0): void {
     const { clock } = this.#parts;
-    const { bytes = 0, isStream = false } = this.#open ?? {};
+    const group = this.#open as PackedGroup;
+    const { bytes, isStream, takesFiles, hasWaited } = group;
+    group.hasWaited = true;
     if (isStream && bytes > seenBytes && streamWaitCount < streamWaitsMax)
       this.#cancelWait = clock.after(streamPauseMs, () => this.#endWait(bytes, streamWaitCount + 1));
+    else if (takesFiles && !hasWaited) this.#cancelWait = clock.after(streamMs - lazyMs, () => this.#endWait(bytes, streamWaitCount));
     else if (this.#runningCount === 0) this.hurry();
     else this.#cancelWait = clock.after(lazyMs, () => this.#endWait(bytes, streamWaitCount));
   }
@@ -142,7 +105,7 @@ export class PackedWrites {
     this.#open = null;
     group.seal();
     if (group.skipsLog) this.#ready.push(group);
-    else group.frames = group.writes.map(({ frame }) => frame);
+    else group.leaveWith(null);
   }
 
   /** How many of the ready groups fill a batch; 0 if all of them do not. */
@@ -165,36 +128,32 @@ export class PackedWrites {
       );
     }
     if (!this.#queue.first?.frames) return;
-    while (this.#queue.first?.frames) for (const frame of this.#queue.shift()?.frames ?? []) this.#out.sendLazily(frame);
-    if (!isLazy) this.#out.pump();
+    let isLate = !isLazy;
+    while (this.#queue.first?.frames) {
+      const { frames, hasWaited } = this.#queue.shift() as Queued;
+      for (const frame of frames ?? []) this.#out.sendLazily(frame);
+      isLate ||= hasWaited;
+    }
+    if (isLate) this.#out.pump();
   }
 
-  async #store(batch: readonly Group[]): Promise<void> {
+  async #store(batch: readonly PackedGroup[]): Promise<void> {
     this.#runningCount++;
-    const tokens = await withinSpan(batch.map(spanOf).find(Boolean) ?? null, () =>
-      (batch[0] as Group).sender.send(
-        batch.map((group) => this.#outgoing(group)),
+    const tokens = await withinSpan(batch.map(({ span }) => span).find(Boolean) ?? null, () =>
+      (batch[0] as PackedGroup).sender.send(
+        batch.map((group) => group.outgoing(this.#followsOnlyGroups(group))),
         this.#stop.signal,
       ),
     );
-    for (const [at, group] of batch.entries()) {
-      const token = tokens[at] ?? null;
-      if (token === true) group.frames = [];
-      else group.frames = token === null ? group.writes.map(({ frame }) => frame) : [packedFrame(group, token)];
-    }
+    for (const [at, group] of batch.entries()) group.leaveWith(tokens[at] ?? null);
     this.#runningCount--;
     this.#advance(false);
   }
 
-  /** The server can tell whether a command is missing before the writes, but no other frame. */
-  #outgoing(group: Group): OutgoingSegment {
-    const pieces = piecesOf(group);
-    for (const earlier of this.#queue) {
-      if (earlier === group) break;
-      if (!(earlier instanceof Group)) return { pieces };
-    }
-    // A trace needs a frame of its own.
-    return spanOf(group) === undefined ? { pieces, joined: { afterSeq: group.afterSeq, writes: group.writes } } : { pieces };
+  /** The server can tell whether a command is missing before a group, but no other frame. */
+  #followsOnlyGroups(group: PackedGroup): boolean {
+    for (const earlier of this.#queue) if (earlier === group || !(earlier instanceof PackedGroup)) return earlier === group;
+    return false;
   }
 
   /** The connection has ended. The session sends the writes again, with their payloads. */
@@ -202,18 +161,4 @@ export class PackedWrites {
     this.#cancelWait?.();
     this.#stop.abort();
   }
-}
-
-/** A batch and a group are traced for the first of their sampled writes. */
-function spanOf({ writes }: Group): Span | undefined {
-  return writes.find(({ frame }) => frame.span !== undefined)?.frame.span;
-}
-
-function packedFrame(group: Group, token: string): Frame {
-  const [frame, span] = [{ head: encodeClientMessage({ type: "packed", token, writes: group.writes }), payload: [] }, spanOf(group)];
-  return span === undefined ? frame : tracedFrame(frame, span);
-}
-
-function piecesOf({ writes }: Group): SegmentPiece[] {
-  return writes.map(({ command: { ino, offsetBytes, lengthBytes }, frame }) => ({ views: frame.payload, ino, offsetBytes, lengthBytes }));
 }

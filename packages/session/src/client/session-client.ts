@@ -35,7 +35,7 @@ import { HeardTime } from "./heard-time.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
 import { isMisrouted } from "./name-requests.ts";
-import type { SegmentSender } from "./packed-writes.ts";
+import type { SegmentSender } from "./packed-group.ts";
 import { Reconnects } from "./reconnects.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";

@@ -65,6 +65,10 @@ export function commandFrame(seq: number, command: ClientCommand, payload: reado
   return { head: encodeClientMessage({ type: "command", seq, command }), payload };
 }
 
+export function commandIn({ head }: Frame): ClientCommand {
+  return (decodeClientMessage(head) as ClientMessage & { readonly type: "command" }).command as ClientCommand;
+}
+
 export class UnsettledCommands {
   readonly #kept: KeptChanges | null;
   readonly #commands: Fifo<UnsettledCommand> = new Fifo();
@@ -131,9 +135,8 @@ export class UnsettledCommands {
 
   #lateChangeOf(unsettled: UnsettledCommand): LateChange {
     const { frame, basis } = unsettled;
-    const { command } = decodeClientMessage(frame.head) as ClientMessage & { readonly type: "command" };
     return {
-      command: command as ClientCommand,
+      command: commandIn(frame),
       basis,
       payload: frame.payload,
       release: unsettled.release ?? ((): void => undefined),

@@ -2,14 +2,15 @@
  * An allotment permits a mount to pack one segment (docs/internals/direct-writes.md).
  *
  *   allotment   | token | segment v | k v | m v | k+m addresses | bytes v, if open |     v = varint
- *   packed      | token | writes |
- *   store       | inode v | token | if it has writes: seq before them v, writes |
- *   writes      | count v | for each: seq v, length v, command |
+ *   allot       | inode v | bytes v | tree v, if the mount names it |
+ *   packed      | token | members |
+ *   store       | inode v | token | if it has members: seq before them v, members |
+ *   members     | count v | for each: seq v, length v, command |
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { decodeCommand, readList, writeCommand } from "@cfs/namespace";
-import type { Write } from "@cfs/namespace";
+import { clientCommandTypes, decodeCommand, readList, writeCommand } from "@cfs/namespace";
+import type { ClientCommand, GroupMember, Write } from "@cfs/namespace";
 
 /** A segment of a mount has at most so many bytes of files, from at most so many writes. */
 export const allottedBytesMax: number = 2 << 20;
@@ -17,6 +18,10 @@ export const allottedWritesMax = 32;
 /** The same for a stream. A request for more than `allottedBytesMax` gets an open allotment. */
 export const streamBytesMax: number = 16 << 20;
 export const streamWritesMax = 128;
+/** With `rulesWithGroups`, each segment may have as many writes as a stream, and other commands. */
+export const groupMembersMax = 1_024;
+/** Of these commands as bytes. Small files and attributes lie in them. */
+export const groupCommandBytesMax: number = 256 << 10;
 
 export interface Allotment {
   /** Names the segment until the log does. Nobody else can guess it. */
@@ -30,8 +35,16 @@ export interface Allotment {
   readonly openBytes?: number | undefined;
 }
 
-/** `ino` is any file of the shard of the segment. */
-export type AllotmentRequest = { readonly kind: "allot"; readonly ino: InodeNumber; readonly lengthBytes: number } | StoreRequest;
+export interface AllotRequest {
+  readonly kind: "allot";
+  /** Any file of the segment. */
+  readonly ino: InodeNumber;
+  readonly lengthBytes: number;
+  /** That of all its files, which the server may not have yet. Only with `rulesWithGroups`. */
+  readonly tree?: InodeNumber | 0 | undefined;
+}
+
+export type AllotmentRequest = AllotRequest | StoreRequest;
 
 /**
  * The mount has pushed the fragments. The reply comes when all are stored and checked. Its body is
@@ -48,7 +61,7 @@ export interface StoreRequest {
 export interface JoinedWrites {
   /** The command that comes before them on this connection. */
   readonly afterSeq: number;
-  readonly writes: readonly NumberedWrite[];
+  readonly members: readonly GroupMember[];
 }
 
 export interface NumberedWrite {
@@ -56,11 +69,24 @@ export interface NumberedWrite {
   readonly command: Write;
 }
 
-/** Writes whose payloads are in a stored segment. */
+/** Writes whose payloads are in a stored segment, and the commands between them. */
 export interface PackedMessage {
   readonly type: "packed";
   readonly token: string;
-  readonly writes: readonly NumberedWrite[];
+  readonly members: readonly GroupMember[];
+}
+
+export function hasPayload(command: ClientCommand): command is Write & { readonly source: { readonly kind: "payload" } } {
+  return command.type === "write" && command.source.kind === "payload";
+}
+
+/** Those whose payloads are in the segment, in the order of its pieces. */
+export function writesOf(members: readonly GroupMember[]): NumberedWrite[] {
+  return members.filter((member): member is NumberedWrite => hasPayload(member.command));
+}
+
+export function packedBytesOf(members: readonly GroupMember[]): number {
+  return members.reduce((sum, { command }) => sum + (hasPayload(command) ? command.lengthBytes : 0), 0);
 }
 
 const shared = new ByteWriter(1024);
@@ -81,45 +107,62 @@ export function decodeAllotment(body: Uint8Array, isOpen: boolean): Allotment {
   return { token, segment, k, m, addresses, openBytes };
 }
 
-export function writePacked(writer: ByteWriter, { token, writes }: PackedMessage): ByteWriter {
-  return writeWrites(writer.latin1(token), writes);
+export function writePacked(writer: ByteWriter, { token, members }: PackedMessage): ByteWriter {
+  return writeMembers(writer.latin1(token), members);
 }
 
 export function readPacked(reader: ByteReader): PackedMessage {
-  return { type: "packed", token: reader.latin1(), writes: readWrites(reader) };
+  return { type: "packed", token: reader.latin1(), members: readMembers(reader) };
+}
+
+export function writeAllot(writer: ByteWriter, { ino, lengthBytes, tree }: AllotRequest): void {
+  writer.varint(ino).varint(lengthBytes);
+  if (tree !== undefined) writer.varint(tree);
+}
+
+export function readAllot(reader: ByteReader): AllotRequest {
+  const request = { kind: "allot", ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() } as const;
+  return reader.remaining === 0 ? request : { ...request, tree: reader.varint() as InodeNumber | 0 };
 }
 
 export function writeStore(writer: ByteWriter, { ino, token, joined }: StoreRequest): void {
   writer.varint(ino).latin1(token);
-  if (joined !== undefined) writeWrites(writer.varint(joined.afterSeq), joined.writes);
+  if (joined !== undefined) writeMembers(writer.varint(joined.afterSeq), joined.members);
 }
 
 export function readStore(reader: ByteReader): StoreRequest {
   const request = { kind: "store", ino: reader.varint() as InodeNumber, token: reader.latin1() } as const;
   if (reader.remaining === 0) return request;
-  const joined = { afterSeq: reader.varint(), writes: readWrites(reader) };
+  const joined = { afterSeq: reader.varint(), members: readMembers(reader) };
   // So no stores wait for each other in a circle.
-  if (joined.writes.some(({ seq }) => seq <= joined.afterSeq))
+  if (joined.members.some(({ seq }) => seq <= joined.afterSeq))
     throw new CfsError("CORRUPT", `the writes of a segment do not follow command ${joined.afterSeq}`);
   return { ...request, joined };
 }
 
-function writeWrites(writer: ByteWriter, writes: readonly NumberedWrite[]): ByteWriter {
-  writer.varint(writes.length);
-  for (const { seq, command } of writes) {
+function writeMembers(writer: ByteWriter, members: readonly GroupMember[]): ByteWriter {
+  writer.varint(members.length);
+  for (const { seq, command } of members) {
     writeCommand(shared.begin(), command);
     writer.varint(seq).bytes(shared.lend());
   }
   return writer;
 }
 
-function readWrites(reader: ByteReader): NumberedWrite[] {
+function readMembers(reader: ByteReader): GroupMember[] {
   const count = reader.varint();
-  if (count === 0 || count > streamWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${count} writes`);
-  return readList(reader, count, () => {
-    const [seq, command] = [reader.varint(), decodeCommand(reader.bytes())];
-    if (command.type !== "write" || command.source.kind !== "payload")
-      throw new CfsError("CORRUPT", `command ${seq} has no payload to pack`);
-    return { seq, command };
+  if (count > groupMembersMax) throw new CfsError("CORRUPT", `a group cannot have ${count} commands`);
+  let sumBytes = 0;
+  const members = readList(reader, count, () => {
+    // A store keeps its members longer than its frame is lent, and some commands have views.
+    const [seq, bytes] = [reader.varint(), new Uint8Array(reader.bytes())];
+    sumBytes += bytes.length;
+    if (sumBytes > groupCommandBytesMax) throw new CfsError("CORRUPT", `the commands of a group have over ${groupCommandBytesMax} bytes`);
+    const command = decodeCommand(bytes);
+    if (!clientCommandTypes.has(command.type)) throw new CfsError("CORRUPT", `a group cannot have a ${command.type}`);
+    return { seq, command: command as ClientCommand };
   });
+  const writeCount = writesOf(members).length;
+  if (writeCount === 0 || writeCount > streamWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${writeCount} writes`);
+  return members;
 }

@@ -3,7 +3,7 @@ import { CfsError, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
 import { readCut } from "@cfs/namespace";
 import type { RangeRequest, WatchQuery } from "@cfs/namespace";
-import { readStore, writeStore } from "./allotment-format.ts";
+import { readAllot, readStore, writeAllot, writeStore } from "./allotment-format.ts";
 import type { AllotmentRequest } from "./allotment-format.ts";
 import { readBlockNamesRequest, writeBlockNamesRequest } from "./block-names-format.ts";
 import type { BlockNamesRequest } from "./block-names-format.ts";
@@ -176,7 +176,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.ino).varint(request.offsetBytes).u8(request.whence);
       break;
     case "allot":
-      writer.varint(request.ino).varint(request.lengthBytes);
+      writeAllot(writer, request);
       break;
     case "store":
       return writeStore(writer, request);
@@ -254,7 +254,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "seek":
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
     case "allot":
-      return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
+      return readAllot(reader);
     case "store":
       return readStore(reader);
     case "view":

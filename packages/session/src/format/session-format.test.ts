@@ -284,7 +284,7 @@ test("a store comes back with its writes, and damage never gives writes that wai
   fc.assert(
     fc.property(ino, fc.nat(100), fc.nat(30), fc.nat(255), (file, afterSeq, at, byte) => {
       const command = { type: "write", ino: file, offsetBytes: 0, lengthBytes: 9, source: { kind: "payload" }, ...flags } as const;
-      const joined = { afterSeq, writes: [1, 3].map((step) => ({ seq: afterSeq + step, command })) };
+      const joined = { afterSeq, members: [1, 3].map((step) => ({ seq: afterSeq + step, command })) };
       const message = { type: "request", id: 1, request: { kind: "store", ino: file, token: "a", joined } } as const;
       const bytes = encodeClientMessage(message);
       expect(decodeClientMessage(bytes)).toEqual(message);
@@ -294,7 +294,7 @@ test("a store comes back with its writes, and damage never gives writes that wai
       } catch (reason) {
         expect(reason).toMatchObject({ name: "CfsError" });
       }
-      expect(damaged?.writes.filter(({ seq }) => seq <= damaged.afterSeq) ?? []).toEqual([]);
+      expect(damaged?.members.filter(({ seq }) => seq <= damaged.afterSeq) ?? []).toEqual([]);
     }),
     { numRuns: 1000 },
   );

@@ -1,5 +1,5 @@
 /** What a message of a mount costs, and whether it frees something that others may wait for. */
-import { streamBytesMax } from "../format/allotment-format.ts";
+import { packedBytesOf, streamBytesMax } from "../format/allotment-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { operationLoadBytes } from "./rate-scheduler.ts";
 import type { Job } from "./rate-scheduler.ts";
@@ -42,9 +42,9 @@ export function costOf(message: ClientMessage, payloadBytes: number): FrameCost 
   if (message.type === "command") return transfer(payloadBytes);
   if (message.type === "request") return costOfRequest(message.request);
   if (message.type !== "packed") return free;
-  const segmentBytes = message.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0);
+  const segmentBytes = packedBytesOf(message.members);
   const restBytes = Math.max(0, Math.min(segmentBytes, streamBytesMax) - storeLoadBytes);
-  return { bytes: 0, operations: message.writes.length, loadBytes: restBytes + operationLoadBytes, isTimed: true };
+  return { bytes: 0, operations: message.members.length, loadBytes: restBytes + operationLoadBytes, isTimed: true };
 }
 
 /** The answer to a recall, a flush, the stop of a server, or a new epoch. */

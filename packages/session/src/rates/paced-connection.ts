@@ -9,6 +9,7 @@
 import { CfsError, Fifo } from "@cfs/core";
 import type { ClientId, Clock } from "@cfs/core";
 import type { Connection, Frame, PayloadPool, PeerIdentity, ReceivedFrame } from "@cfs/rpc";
+import { packedBytesOf } from "../format/allotment-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { decodeServerMessage, encodeServerMessage, sessionVersionWithBacklog } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -177,7 +178,7 @@ export class PacedConnection implements Connection {
     if (message.type === "request" && message.request.kind === "allot")
       this.#paidBytes = Math.min(paidBytesMax, this.#paidBytes + costBytes);
     if (message.type !== "packed") return 0;
-    const bytes = message.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0);
+    const bytes = packedBytesOf(message.members);
     const paidBytes = Math.min(bytes, this.#paidBytes);
     this.#paidBytes -= paidBytes;
     return Math.min(bytes - paidBytes, paidBytesMax);
@@ -208,7 +209,7 @@ export class PacedConnection implements Connection {
       this.#requests.set(message.id, done);
       return;
     }
-    const seq = message.type === "packed" ? (message.writes.at(-1)?.seq ?? 0) : message.type === "command" ? message.seq : 0;
+    const seq = message.type === "packed" ? (message.members.at(-1)?.seq ?? 0) : message.type === "command" ? message.seq : 0;
     if (seq <= this.#lastSeq) return done();
     this.#lastSeq = seq;
     this.#commands.push({ seq, done });

@@ -7,8 +7,9 @@
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { rulesWithStreams } from "@cfs/namespace";
+import type { GroupMember } from "@cfs/namespace";
 import { allottedBytesMax, encodeAllotment, streamBytesMax } from "../format/allotment-format.ts";
-import type { AllotmentRequest, JoinedWrites, NumberedWrite, PackedMessage } from "../format/allotment-format.ts";
+import type { AllotmentRequest, AllotRequest, JoinedWrites, NumberedWrite, PackedMessage } from "../format/allotment-format.ts";
 import type { AllottedSegment, MountSegments, PushedSegment } from "./ports.ts";
 import { logOf } from "./shard-logs.ts";
 import { WriteSpace } from "./write-space.ts";
@@ -60,7 +61,7 @@ export class Allotments {
     if (this.#fault !== null) throw this.#fault;
     // Each write needs its own answer then, because fallocate may have reserved space for it.
     if (this.#space.isShort) throw new CfsError("NO_SPACE", "the drives are nearly full");
-    if (request.kind === "allot") return this.#allot(request.ino, request.lengthBytes);
+    if (request.kind === "allot") return this.#allot(request);
     const { token, joined } = request;
     const stored = this.#store(token);
     const isTaken = await (joined === undefined ? stored.then(() => false) : this.#join(token, stored, joined));
@@ -71,22 +72,22 @@ export class Allotments {
    * Segments are stored side by side, and their writes are taken in order. Behind a failed store
    * none are taken, because the mount has to send its payloads first.
    */
-  #join(token: string, stored: Promise<void>, { afterSeq, writes }: JoinedWrites): Promise<boolean> {
-    const { seq } = writes.at(-1) as NumberedWrite;
-    const taken = stored.then(() => this.#joining.get(afterSeq)).then(() => this.#takeAfter(afterSeq, { type: "packed", token, writes }));
+  #join(token: string, stored: Promise<void>, { afterSeq, members }: JoinedWrites): Promise<boolean> {
+    const { seq } = members.at(-1) as GroupMember;
+    const taken = stored.then(() => this.#joining.get(afterSeq)).then(() => this.#takeAfter(afterSeq, { type: "packed", token, members }));
     const end = (): boolean => this.#joining.delete(seq);
     this.#joining.set(seq, taken.then(end, end));
     return taken;
   }
 
-  #allot(ino: InodeNumber, wantedBytes: number): Uint8Array {
+  #allot({ ino, lengthBytes: wantedBytes, tree }: AllotRequest): Uint8Array {
     const { shards, mountSegments, clock } = this.#parts;
     const { state } = logOf(shards, ino);
     if (wantedBytes > streamBytesMax) throw new CfsError("INVALID", `${wantedBytes} bytes do not fit a segment`);
     if (wantedBytes > allottedBytesMax && (state.superblock()?.rulesVersion ?? 1) < rulesWithStreams)
       throw new CfsError("AGAIN", "the shard does not have the rules for streams yet");
     if (this.#entries.size >= entriesMax) this.#discardUnused();
-    const allotted = mountSegments.allot(ino, wantedBytes);
+    const allotted = mountSegments.allot(ino, wantedBytes, tree);
     const rawBytes = allotted.openBytes ?? wantedBytes;
     const cancelExpiry = clock.after(lifeMs, () => this.#discard(allotted.token));
     this.#entries.set(allotted.token, { ino, rawBytes, allotted, cancelExpiry, state: "allotted" });

@@ -12,8 +12,8 @@
 import { assert, CfsError, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { homeShardOf, isHeavy, mayJoinSeries, seriesCountMaxOf } from "@cfs/namespace";
-import type { ClientCommand } from "@cfs/namespace";
-import type { NumberedWrite } from "../format/allotment-format.ts";
+import type { ClientCommand, GroupMember } from "@cfs/namespace";
+import { packedBytesOf } from "../format/allotment-format.ts";
 import { UnappliedWrites } from "../writes/unapplied-writes.ts";
 import type { ByteRange } from "../writes/unapplied-writes.ts";
 import { groupThresholds } from "../writes/write-group.ts";
@@ -88,13 +88,16 @@ export class CommandQueue {
     this.#work();
   }
 
-  /** Writes that the mount has stored. `take` gives their segment when their turn has come. */
-  packed(writes: readonly NumberedWrite[], take: () => PushedSegment): void {
-    if (writes.some((write) => this.#proposals.isApplied(write)))
+  /** A group that the mount has stored. `take` gives its segment when its turn has come. */
+  packed(members: readonly GroupMember[], isRefused: Promise<boolean> | null, take: () => PushedSegment): void {
+    if (members.some((member) => this.#proposals.isApplied(member)))
       throw new CfsError("AGAIN", "a write that is sent again needs its payload");
-    for (const { seq, command } of writes) this.#unapplied.add(seq, command);
-    for (const { command } of writes) this.#load(command);
-    this.#add({ kind: "packed", writes, take });
+    for (const { seq, command } of members) {
+      if (command.type === "makeNode") this.#parts.writer.expectFile?.(command.ino, command.parent);
+      this.#unapplied.add(seq, command);
+      this.#load(command);
+    }
+    this.#add({ kind: "packed", members, isRefused, take });
     this.#work();
   }
 
@@ -236,9 +239,12 @@ export class CommandQueue {
         if (why === null) this.#items.unshift([{ ...item, kind: "command" }]);
         else this.#proposals.reject(item.seq, item.command, item.payload, why);
       } else if (item.kind === "packed") {
+        const looked = this.#whenLookedAt(item);
+        if (looked !== null) await looked;
+        if (this.#isClosed) return;
         const pushed = item.take();
         this.#items.shift();
-        this.#proposals.proposeSegment(item.writes, pushed, () => pushed.free());
+        this.#proposals.proposePacked(item.members, pushed);
       } else if (item.kind === "group") {
         this.#items.shift();
         await this.#proposeGroup(item.group);
@@ -274,10 +280,20 @@ export class CommandQueue {
     if (item.kind === "command" && item.payload === null)
       return this.#ahead.isActive ? null : confirmRemoval(this.#parts.shards, item.command, () => this.#proposals.allApplied());
     if (item.kind === "group") return space.pace?.(item.group.bytes) ?? null;
-    if (item.kind === "packed") return space.pace?.(item.writes.reduce((sum, { command }) => sum + command.lengthBytes, 0)) ?? null;
+    if (item.kind === "packed") return space.pace?.(packedBytesOf(item.members)) ?? null;
     if (item.kind !== "command" || item.payload === null || item.command.type !== "write") return null;
     const writes = [item.command];
     return space.pace?.(item.payload.length)?.then(() => this.#space.whenTaken(writes) ?? undefined) ?? this.#space.whenTaken(writes);
+  }
+
+  /** After a refusal the mount connects again, and each member gets its own answer. */
+  #whenLookedAt({ members, isRefused }: Item & { readonly kind: "packed" }): Promise<unknown> | null {
+    const allApplied = (): Promise<void> => this.#proposals.allApplied();
+    const looks = members.flatMap(({ command }) => confirmRemoval(this.#parts.shards, command, allApplied) ?? []);
+    if (isRefused === null && looks.length === 0) return null;
+    return Promise.all([isRefused, ...looks]).then(([isSo]) => {
+      if (isSo === true) throw new CfsError("AGAIN", "a command of a group is not permitted");
+    });
   }
 
   /** Carries out the first item, or leaves it there when it can go as any other command. */

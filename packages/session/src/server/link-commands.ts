@@ -7,8 +7,9 @@
 import { assert, CfsError } from "@cfs/core";
 import { homeShardOf, withoutReap } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
+import { hasPayload, writesOf } from "../format/allotment-format.ts";
 import type { PackedMessage } from "../format/allotment-format.ts";
-import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
+import { mustBeGroup, mustBeOfClient, mustFitPayload } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { OpenLink, SessionLinkParts } from "./link-owner.ts";
 import type { CommandQueueEvents } from "./proposals.ts";
@@ -50,8 +51,7 @@ export class LinkCommands {
   take(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { rules, clientId } = this.#link;
     mustBeOfClient(command);
-    if ("isConcurrent" in command && !this.#parts.sharing.leases.sharesWork(clientId))
-      throw new CfsError("AGAIN", `command ${seq} is for a shared directory, which some servers do not know yet`);
+    this.#mustBeKnown(seq, command);
     if (seq <= this.#lastSeq) {
       // Sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);
@@ -68,17 +68,25 @@ export class LinkCommands {
     if (apart !== null) this.queue.request(apart);
   }
 
-  takePacked({ token, writes }: PackedMessage): void {
-    const { rules, clientId } = this.#link;
-    for (const { seq, command } of writes) {
+  takePacked({ token, members }: PackedMessage): void {
+    const { rules, clientId, allotments } = this.#link;
+    mustBeGroup(this.#parts.shards, members);
+    const refusals = members.flatMap(({ seq, command }) => {
+      this.#mustBeKnown(seq, command);
       this.#mustBeNext(seq, command);
-      // The mount connects again and sends the payloads. Then each write gets its own answer.
-      if (rules.refusalOf(command, clientId, this.queue) !== null) throw new CfsError("AGAIN", `write ${seq} is not permitted`);
       this.#lastSeq = seq;
-      this.#count(seq, command.type, command.lengthBytes);
-    }
-    this.#link.traces.packed(writes);
-    this.queue.packed(writes, () => this.#link.allotments.take(token, writes));
+      this.#count(seq, command.type, hasPayload(command) ? command.lengthBytes : 0);
+      return rules.refusalOf(command, clientId, this.queue) ?? [];
+    });
+    const isAnySo = (whys: readonly (CfsError | null)[]): boolean => whys.some((why) => why !== null);
+    const isRefused = refusals.length === 0 ? null : Promise.all(refusals).then(isAnySo, () => true);
+    this.#link.traces.packed(members);
+    this.queue.packed(members, isRefused, () => allotments.take(token, writesOf(members)));
+  }
+
+  #mustBeKnown(seq: number, command: ClientCommand): void {
+    if ("isConcurrent" in command && !this.#parts.sharing.leases.sharesWork(this.#link.clientId))
+      throw new CfsError("AGAIN", `command ${seq} is for a shared directory, which some servers do not know yet`);
   }
 
   #mustBeNext(seq: number, command: ClientCommand): void {

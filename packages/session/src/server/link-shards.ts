@@ -36,7 +36,8 @@ export class LinkShards {
   /** Throws unless the message may come on this connection. */
   take(message: ClientMessage): void {
     if (message.type === "command") this.#use(homeShardOf(message.command as ClientCommand, this.#shards.list.length));
-    else if (message.type === "packed") for (const { command } of message.writes) this.#use(this.#shardOf(command.ino));
+    else if (message.type === "packed")
+      for (const { command } of message.members) this.#use(homeShardOf(command, this.#shards.list.length));
     else if (message.type === "closed") this.#use(this.#shardOf(message.ino));
     else if (message.type === "release") this.#mustBeIn(this.#named, [message.lease.key]);
     else if (message.type === "claim") this.#takeClaim(message);

@@ -6,8 +6,8 @@
 import { CfsError, shownInode, traceOf, tracing, withinSpan } from "@cfs/core";
 import type { Span, SpanFields } from "@cfs/core";
 import { homeShardOf, shardOf } from "@cfs/namespace";
-import type { ClientCommand } from "@cfs/namespace";
-import type { NumberedWrite } from "../format/allotment-format.ts";
+import type { ClientCommand, GroupMember } from "@cfs/namespace";
+import { packedBytesOf, writesOf } from "../format/allotment-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLogs } from "./ports.ts";
 
@@ -65,11 +65,10 @@ export class LinkTraces {
   }
 
   /** The writes of a segment share one span. */
-  packed(writes: readonly NumberedWrite[]): void {
-    const last = writes.at(-1);
+  packed(members: readonly GroupMember[]): void {
+    const last = writesOf(members).at(-1);
     if (this.#context === null || last === undefined) return;
-    const bytes = writes.reduce((sum, { command }) => sum + command.lengthBytes, 0);
-    this.command(last.seq, last.command, bytes);
+    this.command(last.seq, last.command, packedBytesOf(members));
   }
 
   /** The span of the first sampled command among these numbers. */

@@ -7,8 +7,9 @@
 import type { ClientId } from "@cfs/core";
 import { homeShardOf, rulesWithChains, shardOf } from "@cfs/namespace";
 import type { ClientCommand, PlannedTransaction } from "@cfs/namespace";
+import { hasPayload } from "../format/allotment-format.ts";
 import type { OpenChain, ShardChains, ShardLogs } from "./ports.ts";
-import { commandOf } from "./queue-item.ts";
+import { commandOf, commandsOf } from "./queue-item.ts";
 import type { Item } from "./queue-item.ts";
 
 /** Enough for a whole chain among the other commands of its files. */
@@ -87,6 +88,8 @@ export class LookAhead {
     for (const item of items) {
       if (item.kind === "request" ? item.holdsBack === true : item.kind === "wait" && (await item.isNeedless) !== true) break;
       if (item.kind === "request" || item.kind === "wait") continue;
+      // A plan follows single commands, and would miss the names that a group makes.
+      if (item.kind === "packed" && !item.members.every(({ command }) => hasPayload(command))) break;
       if (item.kind === "judged" && (await item.why) !== null) break;
       const [seq, command] = [seqOf(item), commandOf(item)];
       const loaded = loading(command);
@@ -116,7 +119,7 @@ export class LookAhead {
 }
 
 function seqOf(item: Exclude<Item, { readonly kind: "request" | "wait" }>): number {
-  return "seq" in item ? item.seq : ((item.kind === "group" ? item.group : item).writes[0]?.seq ?? 0);
+  return commandsOf(item)[0]?.seq ?? 0;
 }
 
 /** They show most conflicts before a plan is wasted on what lies behind. */

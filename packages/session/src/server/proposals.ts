@@ -8,10 +8,11 @@
 import { assert, CfsError, errnoByCode, Fifo, withinSpan } from "@cfs/core";
 import type { ClientId, Span } from "@cfs/core";
 import { homeShardOf, isAtimeUpdate, mayNameDirectory, mayNeedOthers, withoutVia } from "@cfs/namespace";
-import type { ClientCommand, Command, Write } from "@cfs/namespace";
+import type { ClientCommand, Command, GroupMember, Outcome, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
+import { hasPayload, writesOf } from "../format/allotment-format.ts";
 import type { NumberedWrite } from "../format/allotment-format.ts";
-import type { Committed, OnApplied, Proposal, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
+import type { Committed, OnApplied, Proposal, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { fullError } from "./write-space.ts";
@@ -133,12 +134,11 @@ export class Proposals {
   }
 
   propose(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
-    const { shards, unlinked, onApplied } = this.#parts;
+    const { unlinked, onApplied } = this.#parts;
     if (payload && !this.#space.tryTake([command as Write])) return this.reject(seq, command, payload, fullError());
     const rejected = (errno: number): void => this.#failed(seq, command, errno);
     const log = this.homeOf(command);
-    if (mayNameDirectory(log.state, command, shards.list.length, this.#directoryCount > this.#appliedCount))
-      this.#directoryCount = this.#proposedCount + 1;
+    this.#noteDirectory(log, command);
     const logged = unlinked.commandFor(command, this.#clientId);
     this.#send(log, { seq, command: logged }, payload, rejected, (entryIndex) => {
       if (logged.type !== "handOver") return onApplied(command, entryIndex, this.#clientId);
@@ -160,6 +160,36 @@ export class Proposals {
     };
     const applied = (entryIndex: number): void => placed.forEach((write) => this.#parts.onApplied(write, entryIndex, this.#clientId));
     this.#send(log, { seq, firstSeq: writes[0]?.seq, command: { type: "writeSegment", segment, writes: placed } }, null, rejected, applied);
+  }
+
+  /** A segment of a mount. */
+  proposePacked(members: readonly GroupMember[], pushed: PushedSegment): void {
+    const writes = writesOf(members);
+    if (writes.length === members.length) return this.proposeSegment(writes, pushed, () => pushed.free());
+    const { seq, command: last } = members.at(-1) as GroupMember;
+    const log = this.homeOf(last);
+    let piece = 0;
+    const placed = members.map((member): GroupMember => {
+      const { command } = member;
+      this.#noteDirectory(log, command);
+      if (!hasPayload(command)) return member;
+      return { seq: member.seq, command: { ...command, source: { kind: "extents", extents: pushed.extents[piece++] ?? [] } } };
+    });
+    const applied = (entryIndex: number, { errnos = [] }: Outcome): void => {
+      assert(errnos.length === placed.length, "each member of a group has an outcome");
+      for (const [at, member] of placed.entries()) {
+        if (errnos[at] === 0) this.#parts.onApplied(member.command, entryIndex, this.#clientId);
+        else this.#failed(member.seq, member.command, errnos[at] as number);
+      }
+    };
+    const rejected = (errno: number): void => members.forEach((member) => this.#failed(member.seq, member.command, errno));
+    const command = { type: "group", segment: pushed.segment, members: placed } as const;
+    this.#send(log, { seq, firstSeq: members[0]?.seq, command }, null, rejected, applied);
+  }
+
+  #noteDirectory(log: ShardLog, command: ClientCommand): void {
+    if (mayNameDirectory(log.state, command, this.#parts.shards.list.length, this.#directoryCount > this.#appliedCount))
+      this.#directoryCount = this.#proposedCount + 1;
   }
 
   /** Commands that share one transaction. */
@@ -188,7 +218,7 @@ export class Proposals {
     numbered: { readonly seq: number; readonly firstSeq?: number | undefined; readonly command: Command },
     payload: Uint8Array | null,
     onErrno: (errno: number) => void,
-    onDone?: (entryIndex: number) => void,
+    onDone?: (entryIndex: number, outcome: Outcome) => void,
   ): void {
     const span = this.#events.spanOf(numbered.firstSeq ?? numbered.seq, numbered.seq);
     const { proposal, settled, lost } = this.#sending(log, numbered, payload, onErrno, onDone);
@@ -200,7 +230,7 @@ export class Proposals {
     { seq, command }: { readonly seq: number; readonly command: Command },
     payload: Uint8Array | null,
     onErrno: (errno: number) => void,
-    onDone?: (entryIndex: number) => void,
+    onDone?: (entryIndex: number, outcome: Outcome) => void,
   ): Sending {
     this.#proposedCount++;
     if (!isAtimeUpdate(command)) this.#changeCount = this.#proposedCount;
@@ -218,7 +248,7 @@ export class Proposals {
         return lost(new CfsError("AGAIN", `the log did not take command ${seq}`));
       if (payload) this.#events.giveBack(payload);
       if (outcome.errno !== 0) onErrno(outcome.errno);
-      else onDone?.(index);
+      else onDone?.(index, outcome);
       this.#settled(sent, "applied");
     };
     return { proposal: { seq, seqCount, command: withoutVia(command), clientId: this.#clientId, payload }, settled, lost };

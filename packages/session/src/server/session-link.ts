@@ -173,10 +173,13 @@ export class SessionLink {
   }
 
   #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
-    const { clientId, commands } = this.#greeted();
+    this.#noteMade(command);
+    this.#greeted().commands.take(seq, command, payload);
+  }
+
+  #noteMade(command: ClientCommand): void {
     const made = command.type === "makeNode" ? command.ino : command.type === "rename" ? command.whiteout : 0;
-    if (made !== 0) this.shards.noteMade(this.#parts.sharing, clientId, made);
-    commands.take(seq, command, payload);
+    if (made !== 0) this.shards.noteMade(this.#parts.sharing, this.#greeted().clientId, made);
   }
 
   #notice(notice: Notice): void {
@@ -191,6 +194,7 @@ export class SessionLink {
     const isHeldBack = this.#rules.holdsBack(message, queue);
     switch (message.type) {
       case "packed":
+        for (const { command } of message.members) this.#noteMade(command);
         return commands.takePacked(message);
       case "request":
         return requests.take(message, isHeldBack);

@@ -32,18 +32,19 @@ export const groupThresholds: GroupThresholds = { writeBytesMin: 64 << 10, group
 export class WriteGroup<Write extends NumberedWrite> {
   readonly writes: Write[] = [];
   bytes = 0;
-  readonly #shard: number;
+  readonly shard: number;
   readonly #bytesMin: number;
   readonly #bytesMax: number;
   readonly #streamBytesOf: (ino: InodeNumber) => number;
   /** Where the next write continues all others; null if there is no such place. */
   #end: { readonly ino: InodeNumber; readonly offsetBytes: number } | null = null;
   #isSealed = false;
+  protected writesMax: number = allottedWritesMax;
 
   /** `streamBytesOf` says how large the segments of a stream into a file may be at present. */
   constructor(shard: number, bytesMin: number, bytesMax: number, streamBytesOf: (ino: InodeNumber) => number = () => 0) {
     this.#streamBytesOf = streamBytesOf;
-    this.#shard = shard;
+    this.shard = shard;
     this.#bytesMin = bytesMin;
     this.#bytesMax = bytesMax;
   }
@@ -58,7 +59,7 @@ export class WriteGroup<Write extends NumberedWrite> {
   }
 
   #hasRoom(lengthBytes: number): boolean {
-    return this.bytes + lengthBytes <= this.#bytesMax && this.writes.length < allottedWritesMax;
+    return this.bytes + lengthBytes <= this.#bytesMax && this.writes.length < this.writesMax;
   }
 
   #hasStreamRoom(lengthBytes: number): boolean {
@@ -75,7 +76,7 @@ export class WriteGroup<Write extends NumberedWrite> {
 
   /** False: that write has to begin another group. */
   takes(shard: number, lengthBytes: number, command?: WriteCommand): boolean {
-    if (this.#isSealed || shard !== this.#shard) return false;
+    if (this.#isSealed || shard !== this.shard) return false;
     return this.#hasRoom(lengthBytes) || (command !== undefined && this.#isContinuedBy(command) && this.#hasStreamRoom(lengthBytes));
   }
 

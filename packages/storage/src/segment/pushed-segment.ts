@@ -34,8 +34,8 @@ export interface FragmentDigest {
   readonly signature: Uint8Array;
 }
 
-/** 2 MiB from 32 writes have at most 160 chunks. */
-const tableBytesPerPart = 12 << 10;
+/** 2 MiB from 128 writes have at most 256 chunks. */
+const tableBytesPerPart = 20 << 10;
 const partBytes = 2 << 20;
 /** 16 MiB of a stream have at most 384 chunks, from 128 writes. */
 const tableBytesMax = 40 << 10;

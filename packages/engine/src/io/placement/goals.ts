@@ -148,15 +148,19 @@ export class Goals {
     if (shardOf(ino, count) === shardOf(parent, count)) this.#parents.set(ino, parent);
   }
 
-  /** For new data of files of one shard. */
-  fresh(files: readonly { readonly ino: InodeNumber }[], parityMin = 0): Target {
+  /** For new data of files of one shard. `tree` counts for a file whose create is on its way. */
+  fresh(files: readonly { readonly ino: InodeNumber; readonly tree?: InodeNumber | 0 | undefined }[], parityMin = 0): Target {
     const { shards, store } = this.#parts;
     const { state } = shards.ofInode(files[0]?.ino ?? rootInode);
     const { targets } = store.planner;
     const trees = new Set(
       state.trees.number === 0
         ? [0 as const]
-        : files.flatMap(({ ino }) => treesOfNames(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino))),
+        : files.flatMap(({ ino, tree }) =>
+            tree !== undefined && state.inode(ino) === null
+              ? [tree]
+              : treesOfNames(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino)),
+          ),
     );
     const safestOf = (settings: readonly StorageSetting[]): Target =>
       settings

@@ -122,6 +122,6 @@ export class UnnamedSegments {
 }
 
 function newSegmentOf(command: Command): NewSegment | null {
-  if (command.type === "writeSegment" || command.type === "publish") return command.segment;
+  if (command.type === "writeSegment" || command.type === "group" || command.type === "publish") return command.segment;
   return command.type === "changeDedupe" && command.change.kind === "store" ? command.change.segment : null;
 }

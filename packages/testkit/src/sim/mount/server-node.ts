@@ -279,7 +279,12 @@ export class ServerNode {
       const each = outcomes.flatMap(outcomesOf);
       commands
         .flatMap((one) => decodeEntries(one.command).map((entry, at) => ({ entry, place: `${shard} ${one.index} ${at}` })))
-        .forEach(({ entry, place }, at) => onApplied(shard, entry, each[at] as Outcome, place));
+        .forEach(({ entry, place }, at) => {
+          const outcome = each[at] as Outcome;
+          if (entry.command.type !== "group") return onApplied(shard, entry, outcome, place);
+          for (const [rank, errno] of (outcome.errnos ?? []).entries())
+            onApplied(shard, { ...entry, ...entry.command.members[rank] }, { errno }, `${place} ${rank}`);
+        });
       return outcomes;
     };
   }
