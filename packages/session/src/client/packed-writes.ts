@@ -3,7 +3,8 @@
  *
  * The commands of a group leave without payloads: with the request to store its segment, or as one
  * frame after it. If the group stays small or the store fails, they leave as they are.
- * Invariant: the server takes all frames and commands in the order in which they came.
+ * Invariant: the server takes all frames and commands in the order in which they came. So each one
+ * has its place here before a store starts, because a request can bring the next command.
  */
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
 import type { Frame } from "@cfs/rpc";
@@ -48,13 +49,12 @@ export class PackedWrites {
 
   /** Any frame that cannot be in a group. */
   pass(frame: Frame, isLazy: boolean): void {
-    if (this.#open !== null) {
-      this.#seal();
-      this.#advance(isLazy);
-    }
+    const wasOpen = this.#open !== null;
+    this.#endOpen();
     if (this.#queue.length > 0) this.#queue.push({ frames: [frame], hasWaited: false });
     else if (isLazy) this.#out.sendLazily(frame);
     else this.#out.send(frame);
+    if (wasOpen) this.#advance(isLazy);
   }
 
   /** `afterSeq`: the command before this one on the lane. */
@@ -62,10 +62,7 @@ export class PackedWrites {
     const { command, mayBegin } = packable;
     if (frame.head.length > groupCommandBytesMax || (hasPayload(command) && command.lengthBytes > allottedBytesMax))
       return this.pass(frame, true);
-    if (this.#open?.hasPlaceFor(packable, frame) === false) {
-      this.#seal();
-      this.#advance(true);
-    }
+    if (this.#open?.hasPlaceFor(packable, frame) === false) this.#endOpen();
     if (this.#open === null) {
       // Behind a group it has to wait anyway, and as a frame it would part two groups.
       if (!mayBegin && this.#queue.length === 0) return this.pass(frame, true);
@@ -127,6 +124,16 @@ export class PackedWrites {
         this.#parts.logger.error("sending stopped", { reason: CfsError.from(reason).message }),
       );
     }
+    this.#flush(isLazy);
+  }
+
+  /** It starts no store. */
+  #endOpen(): void {
+    this.#seal();
+    this.#flush(true);
+  }
+
+  #flush(isLazy: boolean): void {
     if (!this.#queue.first?.frames) return;
     let isLate = !isLazy;
     while (this.#queue.first?.frames) {

@@ -23,6 +23,8 @@ export class LinkCommands {
   readonly #parts: SessionLinkParts;
   readonly #link: OpenLink;
   #lastSeq: number;
+  /** The last numbers that this connection has left out. */
+  #gap = { afterSeq: 0, beforeSeq: 0 };
   #acknowledgedSeq = 0;
   #reportedBytes: number;
   /** The command whose way to durability is timed; 0 for none. */
@@ -53,13 +55,15 @@ export class LinkCommands {
     mustBeOfClient(command);
     this.#mustBeKnown(seq, command);
     if (seq <= this.#lastSeq) {
-      // Sent again after a reconnect, though it had arrived.
+      // Mounts of 0.3.0 and 0.4.0 can let a write pass the one before it. That one is lost.
+      if (seq > this.#gap.afterSeq && seq < this.#gap.beforeSeq)
+        this.#link.onRejected(seq, command, new CfsError("IO", `command ${seq} came after command ${this.#lastSeq}; upgrade this mount`));
+      // Any other is sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);
       return;
     }
-    this.#mustBeNext(seq, command);
+    this.#takeNumber(seq, command);
     mustFitPayload(seq, command, payload);
-    this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
     this.#link.traces.command(seq, command, payload?.length ?? 0);
     const refusal = rules.refusalOf(command, clientId, this.queue);
@@ -73,8 +77,7 @@ export class LinkCommands {
     mustBeGroup(this.#parts.shards, members);
     const refusals = members.flatMap(({ seq, command }) => {
       this.#mustBeKnown(seq, command);
-      this.#mustBeNext(seq, command);
-      this.#lastSeq = seq;
+      this.#takeNumber(seq, command);
       this.#count(seq, command.type, hasPayload(command) ? command.lengthBytes : 0);
       return rules.refusalOf(command, clientId, this.queue) ?? [];
     });
@@ -89,11 +92,13 @@ export class LinkCommands {
       throw new CfsError("AGAIN", `command ${seq} is for a shared directory, which some servers do not know yet`);
   }
 
-  #mustBeNext(seq: number, command: ClientCommand): void {
+  #takeNumber(seq: number, command: ClientCommand): void {
     const { shards } = this.#parts;
     logAt(shards, homeShardOf(command, shards.list.length));
     // The numbers in between may have gone to other servers.
     if (seq <= this.#lastSeq) throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+    if (seq > this.#lastSeq + 1) this.#gap = { afterSeq: this.#lastSeq, beforeSeq: seq };
+    this.#lastSeq = seq;
   }
 
   /** The time to durability is taken of one command at a time: a sample, for almost nothing. */

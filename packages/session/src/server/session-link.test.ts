@@ -132,3 +132,24 @@ test("no client names stored data itself, so none can give its file the bytes of
   (await linked((reason) => reasons.push(reason))).say({ type: "command", seq: 1, command });
   expect(reasons).toEqual([expect.stringContaining("the payload does not fit")]);
 });
+
+const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+const write = { type: "write", ino, offsetBytes: 0, lengthBytes: 1, source: { kind: "payload" }, ...flags } as const;
+const stored = { kind: "extents", extents: [{ lengthBytes: 1, source: { kind: "log", entryIndex: 5, payloadOffsetBytes: 0 } }] } as const;
+
+test.each([
+  [{ ...write, source: stored }, "the payload does not fit"],
+  [{ type: "reap", ino }, "cannot be in a group"],
+  [{ ...write, source: { kind: "inline", bytes: Uint8Array.of(1) } }, "does not have the rules"],
+] as const)("a group with a member that it must not have ends the connection: %#", async (command, why) => {
+  const reasons: string[] = [];
+  const members = [write, command].map((one, at) => ({ seq: at + 1, command: one }));
+  (await linked((reason) => reasons.push(reason))).say({ type: "packed", token: "a", members });
+  expect(reasons).toEqual([expect.stringContaining(why)]);
+});
+
+test("a command that a later one has passed is an error, and one that comes twice is none", async () => {
+  const { say, sent } = await linked();
+  for (const seq of [1, 3, 1, 3, 2]) say({ type: "command", seq, command: { type: "reap", ino } });
+  expect(sent).toMatchObject([{ type: "rejected", seq: 2, ino, errno: errnoByCode.IO }]);
+});

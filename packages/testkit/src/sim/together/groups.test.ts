@@ -126,3 +126,22 @@ test.each<[string, Spoil]>([
   expect([groupCount > 1, loggedBytes() > 0]).toEqual([true, true]);
   await check();
 });
+
+test("a write that still grows does not pass the one before it, when that one starts a store", async () => {
+  const bed = await WaitBed.open({ mountCount: 2, serverCount: 6, shardCount: 6 });
+  const shell = new PathShell(bed.kernel(0).mounted.vfs);
+  const [plain, bytes] = [{ killSetId: false, fromPageCache: false, appends: false }, randomBytes(1 << 20)];
+  await bed.run(async () => {
+    for (const path of ["a", "a/0", "a/1", "a/2", "a/3"]) await shell.mkdir(path);
+    for (const path of ["a/0/moved", "a/2/large", "a/2/log"]) await shell.write(path, "");
+    const [large, log] = [await shell.open("a/2/large"), await shell.open("a/2/log")];
+    await bed.kernel(0).syncAll();
+    // The writes wait in the mount until this is durable, and then leave in one go.
+    await shell.rename("a/0/moved", "a/1/moved");
+    await shell.vfs.write(large, 2 * bytes.length, bytes, plain);
+    await shell.vfs.write(large, 0, bytes.subarray(1_000), plain);
+    for (const at of [0, 5_000]) await shell.vfs.write(log, at, bytes.subarray(at, at + 5_000), plain);
+  });
+  await bed.cluster.sim.run(bed.cluster.sim.nowUs + 500_000);
+  expect((await bed.run(() => bed.kernel(1).readFile("a/2/log"))).equals(bytes.subarray(0, 10_000))).toBe(true);
+});
