@@ -1,5 +1,5 @@
 /**
- * Threads that drive sessions. They answer the reads of "Blocks" streams from lent containers, and
+ * Threads that drive sessions. They answer the reads of "Blocks" streams from lent drives, and
  * hold, check and write pushed fragments.
  *
  * Invariant: a lent descriptor stays open until its recall or its write has resolved.
@@ -18,13 +18,14 @@ export interface DriveThreadsOptions {
   readonly pushBytes: number;
   /** What the windows of reads may grow by. */
   readonly readBytes: number;
+  /** Containers that all threads together may have open. Each thread gets at least one. */
+  readonly filesMax: number;
   readonly sockets?: ThreadSockets | undefined;
 }
 
 interface News {
   readonly links: readonly number[];
   readonly loans: readonly number[];
-  readonly wanted: readonly { readonly driveId: Buffer; readonly container: number }[];
   readonly checked: readonly number[];
   readonly proofs: readonly Buffer[];
   readonly stored: readonly number[];
@@ -35,9 +36,8 @@ interface News {
 interface Binding {
   adopt(wire: object, stream: number): number;
   setKey(key: Uint8Array): void;
-  lend(driveId: Uint8Array, container: number, fd: number, loan: number, cipher: SectorBinding | undefined): void;
-  recall(driveId: Uint8Array, container: number, loan: number): void;
-  opened(driveId: Uint8Array, container: number): void;
+  lend(driveId: Uint8Array, folder: number, loan: number, cipher: SectorBinding | undefined): void;
+  recall(driveId: Uint8Array, loan: number): void;
   order(name: Uint8Array, order: number, seed: Uint8Array): void;
   release(name: Uint8Array, order: number): void;
   expire(look: number): void;
@@ -63,8 +63,6 @@ interface DriveAddon {
 export interface DriveThreadsHandlers {
   /** `takeReads` may have something. It comes at least once after each first read. */
   onReads(): void;
-  /** Reads wait for a container that is not lent, until `goOn` is called. */
-  onWanted(driveId: string, container: number, goOn: () => void): void;
   /** Fragments wait for their orders. `expire` forgets those of them that have none by then. */
   onUnordered(expire: () => void): void;
   /** A thread has ended, and its sessions stand still. */
@@ -101,13 +99,16 @@ export class DriveThreads implements WireDriver, FragmentHolder {
     this.#binding.setKey(key);
   }
 
-  /** Returns the recall. No read begins after its call, and none is in flight when it resolves. */
-  lend(driveId: string, container: number, fd: number, cipher?: SectorCipher): () => Promise<void> {
+  /**
+   * `folder` is the descriptor of the folder with the containers. Returns the recall. No read
+   * begins after its call, and no container is open when it resolves.
+   */
+  lend(driveId: string, folder: number, cipher?: SectorCipher): () => Promise<void> {
     const [name, loan] = [Buffer.from(driveId, "latin1"), this.#nextNumber()];
     const ended = new Promise<void>((resolve) => this.#loans.set(loan, resolve));
-    this.#binding.lend(name, container, fd, loan, cipher?.binding);
+    this.#binding.lend(name, folder, loan, cipher?.binding);
     return () => {
-      this.#binding.recall(name, container, loan);
+      this.#binding.recall(name, loan);
       return ended;
     };
   }
@@ -147,14 +148,14 @@ export class DriveThreads implements WireDriver, FragmentHolder {
     return this.#binding.takeCounts(Buffer.from(driveId, "latin1"));
   }
 
-  /** Close the sessions and recall the files first. It does not wait for a drive that hangs. */
+  /** Close the sessions and recall the drives first. It does not wait for a drive that hangs. */
   close(): void {
     this.#isClosing = true;
     this.#takeNews();
   }
 
   #takeNews(): void {
-    const { links = [], loans = [], wanted = [], checked = [], proofs = [], stored = [], unordered, failure } = this.#binding.takeNews();
+    const { links = [], loans = [], checked = [], proofs = [], stored = [], unordered, failure } = this.#binding.takeNews();
     for (const loan of loans) {
       this.#loans.get(loan)?.();
       this.#loans.delete(loan);
@@ -164,8 +165,6 @@ export class DriveThreads implements WireDriver, FragmentHolder {
       this.#writes.delete(stored[at] as number);
     }
     checked.forEach((order, at) => this.#came(order, proofs[at] as Buffer));
-    for (const { driveId, container } of wanted)
-      this.#handlers.onWanted(driveId.toString("latin1"), container, () => this.#binding.opened(driveId, container));
     if (unordered !== undefined) this.#handlers.onUnordered(() => this.#binding.expire(unordered));
     for (const link of links) this.#links.get(link)?.();
     this.#handlers.onReads();

@@ -1,9 +1,9 @@
 //! Mounts read from drive threads and push to them. Meanwhile the event loop lends and recalls
-//! containers, gives and withdraws orders, answers the other requests, pings, and closes. It needs
+//! drives, gives and withdraws orders, answers the other requests, pings, and closes. It needs
 //! io_uring. run.sh runs it under ThreadSanitizer.
 //!
-//! Each container holds only its own number. The kernel reuses descriptors at once, so a read after
-//! the end of a loan gives the bytes of another container.
+//! Each drive has one container, which holds only the number of the drive. The kernel reuses
+//! descriptors at once, so a read after the end of a loan gives the bytes of another drive.
 
 use cfs_drive::{Link, News, Options, Place, Service};
 use cfs_store::{FragmentHeader, seal_fragment};
@@ -23,7 +23,7 @@ unsafe extern "C" {}
 
 const KEY: [u8; 32] = [7; 32];
 const STREAM: i32 = 1;
-const CONTAINERS: u8 = 4;
+const DRIVES: u8 = 4;
 const READ_BYTES: usize = 16 << 10;
 /// Each mount goes on until it has so many replies of threads, and as many of the event loop.
 const REPLIES_MIN: usize = 200;
@@ -71,12 +71,12 @@ fn open_session(stream: TcpStream, is_server: bool) -> Session {
     Session::new(Socket::new(stream, None), &settings)
 }
 
-/// Its id is the number of the container.
-fn request_for(container: u8) -> Vec<u8> {
-    let mut body = vec![1, 1, b'd', container, 0];
+/// Its id is the number of the drive.
+fn request_for(drive: u8) -> Vec<u8> {
+    let mut body = vec![1, 1, drive, 1, 0];
     [READ_BYTES as u64, 1 << 40].into_iter().for_each(|value| push_varint(&mut body, value));
     let code = blake3::Hasher::new().update(&KEY).update(&body).finalize();
-    let mut head = [&[container, body.len() as u8 + 16], &body[..], &code.as_bytes()[..16], &[0]].concat();
+    let mut head = [&[drive, body.len() as u8 + 16], &body[..], &code.as_bytes()[..16], &[0]].concat();
     push_varint(&mut head, READ_BYTES as u64);
     head
 }
@@ -147,7 +147,7 @@ fn run_mount(stream: TcpStream, mut pushes: std::ops::Range<u32>, announce: mpsc
     let (mut asked_count, mut thread_count, mut loop_count) = (0, 0, 0);
     while thread_count < REPLIES_MIN || loop_count < REPLIES_MIN {
         while asked_count < thread_count + loop_count + 16 {
-            bytes.send(&request_for(1 + (asked_count % usize::from(CONTAINERS)) as u8));
+            bytes.send(&request_for(1 + (asked_count % usize::from(DRIVES)) as u8));
             asked_count += 1;
             if let Some(number) = pushes.next() {
                 bytes.unsent.extend([message_start(5, FRAGMENT_BYTES), name_of(number), fragment_of(number)].concat());
@@ -165,7 +165,7 @@ fn run_mount(stream: TcpStream, mut pushes: std::ops::Range<u32>, announce: mpsc
         }
         while let Some((head, payload)) = bytes.next_frame() {
             let is_of_loop = head[1] == 1;
-            assert!(payload == vec![head[0]; if is_of_loop { 0 } else { READ_BYTES }], "a reply has the bytes of its container");
+            assert!(payload == vec![head[0]; if is_of_loop { 0 } else { READ_BYTES }], "a reply has the bytes of its drive");
             *(if is_of_loop { &mut loop_count } else { &mut thread_count }) += 1;
         }
         thread::yield_now();
@@ -204,11 +204,14 @@ fn reads_and_writes_get_their_own_bytes_and_all_loans_end() {
 }
 
 fn run(sockets: Sockets) {
-    let path_of = |container: u8| format!("{}/container-{container}", env!("CARGO_TARGET_TMPDIR"));
-    (1..=CONTAINERS).for_each(|container| fs::write(path_of(container), [container; READ_BYTES]).unwrap());
+    let path_of = |drive: u8| format!("{}/drive-{drive}", env!("CARGO_TARGET_TMPDIR"));
+    for drive in 1..=DRIVES {
+        fs::create_dir_all(path_of(drive)).unwrap();
+        fs::write(format!("{}/c00000001.cfs", path_of(drive)), [drive; READ_BYTES]).unwrap();
+    }
     let (listener, mut scratch) = (TcpListener::bind("127.0.0.1:0").unwrap(), vec![0; 1 << 20]);
     // The budget is small, so that links wait for it.
-    let options = Options { threads_max: 2, push_bytes: 128 << 10, read_bytes: 1 << 20, sockets };
+    let options = Options { threads_max: 2, push_bytes: 128 << 10, read_bytes: 1 << 20, files_max: 16, sockets };
     let (address, mut service) = (listener.local_addr().unwrap(), Service::new(options).unwrap());
     let (announce, announced) = mpsc::channel();
     let file = File::options().create(true).truncate(true).read(true).write(true).open(path_of(0)).unwrap();
@@ -220,20 +223,19 @@ fn run(sockets: Sockets) {
     let mounts: Vec<_> = (0..4).map(start_mount).collect();
     let mut links: Vec<_> = mounts.iter().map(|_| (accept(&listener, &mut service, &mut scratch), Bytes::default())).collect();
     let (mut files, began) = (BTreeMap::new(), Instant::now());
-    let container_of = |loan: u32| 1 + (loan % u32::from(CONTAINERS)) as u8;
+    let drive_of = |loan: u32| 1 + (loan % u32::from(DRIVES)) as u8;
     for loan in 3.. {
         assert!(began.elapsed() < PATIENCE, "the mounts finish, and all loans end");
         service.set_key(KEY);
-        service.recall(b"d", container_of(loan - 3).into(), loan - 3);
+        service.recall(&[drive_of(loan - 3)], loan - 3);
         let news = service.take_news();
         assert_eq!(news.failure, None);
         news.loans.iter().for_each(|loan| drop(files.remove(loan).expect("a loan ends once")));
         service.take_reads();
-        news.wanted.iter().for_each(|(drive_id, container)| service.opened(drive_id, *container));
         orders.take_turn(&service, &news);
         if !mounts.iter().all(|mount| mount.is_finished()) {
-            let file = files.entry(loan).or_insert(File::open(path_of(container_of(loan))).unwrap());
-            service.lend(b"d", container_of(loan).into(), file.as_raw_fd(), loan, None);
+            let file = files.entry(loan).or_insert(File::open(path_of(drive_of(loan))).unwrap());
+            service.lend(&[drive_of(loan)], file.as_raw_fd(), loan, None);
         } else if files.is_empty() && orders.stored_count == 3 * PUSHES {
             break;
         }

@@ -45,12 +45,12 @@ export function makeHollow(io: Io, drives: readonly HollowDrive[]): void {
 
   io.open = async (path, options) => {
     const [file, container] = [await open(path, options), containerAt(drives, path)];
+    // A drive thread would read the holes.
+    if (drives.some((drive) => path === `${drive.path}/segments/.`)) return Object.defineProperty(file, "lend", { value: undefined });
     const heldBytes = slotBytes * (container?.drive.held(container.number).length ?? 0);
     if (container === null || (options.lifetime !== "oldData" && heldBytes === 0)) return file;
     hollow.set(file, container);
-    Object.defineProperty(file, "allocatedBytes", { value: (file.allocatedBytes ?? 0) + heldBytes });
-    // A drive thread would read the holes.
-    return Object.defineProperty(file, "lend", { value: undefined });
+    return Object.defineProperty(file, "allocatedBytes", { value: (file.allocatedBytes ?? 0) + heldBytes });
   };
   io.read = (file, target, atBytes) => {
     const container = hollow.get(file);

@@ -9,7 +9,7 @@ use crate::threads::{WatchedThreads, sockets_of};
 use crate::watch::Watched;
 use crate::wire::WireBinding;
 use cfs_data::View;
-use cfs_drive::{Cipher, Options, Place, Service};
+use cfs_drive::{Cipher, DriveCipher, Options, Place, Service};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::rc::Rc;
@@ -20,13 +20,8 @@ pub struct DriveOptions {
     pub threads_max: u32,
     pub push_bytes: u32,
     pub read_bytes: u32,
+    pub files_max: u32,
     pub sockets: Option<String>,
-}
-
-#[napi(object)]
-pub struct WantedContainer {
-    pub drive_id: Buffer,
-    pub container: i64,
 }
 
 /// Empty lists are left out, because most news have only one, and each costs the event loop.
@@ -34,7 +29,6 @@ pub struct WantedContainer {
 pub struct DriveNews {
     pub links: Option<Vec<u32>>,
     pub loans: Option<Vec<u32>>,
-    pub wanted: Option<Vec<WantedContainer>>,
     /// The numbers of orders, and their proofs.
     pub checked: Option<Vec<u32>>,
     pub proofs: Option<Vec<Buffer>>,
@@ -58,6 +52,7 @@ impl DriveBinding {
             threads_max: options.threads_max as usize,
             push_bytes: options.push_bytes as usize,
             read_bytes: options.read_bytes as usize,
+            files_max: options.files_max as usize,
             sockets: sockets_of(options.sockets.as_deref()),
         })?;
         let watched = WatchedThreads::open(env, service.poll_fd(), on_news, Some(service), |service| *service = None)?;
@@ -79,20 +74,15 @@ impl DriveBinding {
     }
 
     #[napi]
-    pub fn lend(&self, drive_id: &[u8], container: i64, fd: i32, loan: u32, cipher: Option<&SectorBinding>) {
+    pub fn lend(&self, drive_id: &[u8], folder: i32, loan: u32, cipher: Option<&SectorBinding>) {
         let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
-        let decrypt = xts.map(|xts| -> Cipher { Box::new(move |bytes, offset| xts.decrypt(bytes, container as u64, offset).is_ok()) });
-        self.with(|service| service.lend(drive_id, container as u64, fd, loan, decrypt));
+        let decrypt = xts.map(|xts| -> DriveCipher { Box::new(move |bytes, file, offset| xts.decrypt(bytes, file, offset).is_ok()) });
+        self.with(|service| service.lend(drive_id, folder, loan, decrypt));
     }
 
     #[napi]
-    pub fn recall(&self, drive_id: &[u8], container: i64, loan: u32) {
-        self.with(|service| service.recall(drive_id, container as u64, loan));
-    }
-
-    #[napi]
-    pub fn opened(&self, drive_id: &[u8], container: i64) {
-        self.with(|service| service.opened(drive_id, container as u64));
+    pub fn recall(&self, drive_id: &[u8], loan: u32) {
+        self.with(|service| service.recall(drive_id, loan));
     }
 
     #[napi]
@@ -128,12 +118,10 @@ impl DriveBinding {
     pub fn take_news(&self) -> DriveNews {
         let news = self.with(Service::take_news);
         let (checked, proofs) = news.checked.into_iter().map(|(order, proof)| (order, Buffer::from(proof))).unzip();
-        let wanted = news.wanted.into_iter().map(|(id, container)| WantedContainer { drive_id: id.into(), container: container as i64 });
         let stored = news.stored.into_iter().flat_map(|(number, errno)| [number, errno as u32]).collect();
         DriveNews {
             links: some(news.links),
             loans: some(news.loans),
-            wanted: some(wanted.collect()),
             checked: some(checked),
             proofs: some(proofs),
             stored: some(stored),

@@ -224,13 +224,13 @@ async function openIo(
 function openDirectReads(
   stack: AsyncDisposableStack,
   { io, clock, logger, trust }: Pick<NodeParts, "io" | "clock" | "logger" | "trust">,
-  options: Pick<ServerOptions, "driveThreads"> & Pick<NodeParts, "budget"> & { readonly connectionsMax: number },
+  options: Pick<ServerOptions, "driveThreads"> & Pick<NodeParts, "budget" | "threadFiles"> & { readonly connectionsMax: number },
 ): Pick<NodeParts, "tickets" | "blockThreads"> {
   const tickets = new Tickets({ clock, secret: () => trust()?.gossipKeys[0] ?? null });
   // A thread takes up to four descriptors from those that are kept for local connections.
   const threadCount = Math.min(options.driveThreads ?? usableCoreCount(), Math.floor(options.connectionsMax / 16));
   const { transferBytes } = options.budget;
-  const blockThreads = new BlockThreads({ io, tickets, clock, logger }, { threadCount, transferBytes });
+  const blockThreads = new BlockThreads({ io, tickets, clock, logger }, { threadCount, transferBytes, filesMax: options.threadFiles });
   stack.defer(() => blockThreads.close());
   setWindowBudget(transferBytes / 2);
   logger.info("reads of mounts", { by: blockThreads.description });

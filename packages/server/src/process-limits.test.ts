@@ -1,6 +1,6 @@
 /** Limits of the process: how many connections they leave, and when a server does not start. */
 import { expect, test } from "vitest";
-import { connectionsWithin, spareFilesWithin } from "./process-limits.ts";
+import { connectionsWithin, shareFiles, spareFilesWithin } from "./process-limits.ts";
 
 function limitsText(fileBytes: string, openFiles: string): string {
   return `Limit                     Soft Limit           Hard Limit           Units
@@ -26,4 +26,12 @@ test("limits that make drives look failed are errors", () => {
 test("containers get only descriptors that no connection can need", () => {
   const spare = ["1024", "9012", "65536", "unlimited"].map((openFiles) => spareFilesWithin(limitsText("unlimited", openFiles), 6));
   expect(spare).toEqual([0, 0, 28_262, Infinity]);
+});
+
+test("drive threads have descriptors without spare ones, and take no more of those than they can use", () => {
+  expect([0, 100, 10_000].map((spareFiles) => shareFiles(spareFiles, 6, 2))).toEqual([
+    { threadFiles: 90, spareFiles: 0 },
+    { threadFiles: 140, spareFiles: 50 },
+    { threadFiles: 602, spareFiles: 9488 },
+  ]);
 });

@@ -10,6 +10,10 @@ import { limits } from "@cfs/rpc";
 
 /** Containers and journal files that are open at once, without spare descriptors. */
 const filesOfDrive = 80;
+/** The part of them that drive threads get. */
+const threadFilesOfDrive = 15;
+/** They have no more reads in flight (native/crates/drive/src/reads.rs). */
+const filesOfThreadMax = 256;
 /** Three copies of the state with 74 files each, rings, pipes, and connections over HTTP. */
 const filesOfServer = 340;
 const connectionsMin = 32;
@@ -54,6 +58,12 @@ export function connectionsOfThisProcess(driveCount: number): number {
 export function spareFilesWithin(text: string, driveCount: number): number {
   const leftFiles = softLimit(text, "Max open files") - filesOfServer - filesOfDrive * driveCount - 2 * limits.connectionsMax;
   return Math.max(0, Math.floor(leftFiles / 2));
+}
+
+/** Each read of a drive thread has a descriptor. The threads get up to half of the spare ones. */
+export function shareFiles(spareFiles: number, driveCount: number, threadCount: number): { threadFiles: number; spareFiles: number } {
+  const takenFiles = Math.min(Math.floor(spareFiles / 2), filesOfThreadMax * threadCount);
+  return { threadFiles: threadFilesOfDrive * driveCount + takenFiles, spareFiles: spareFiles - takenFiles };
 }
 
 export function spareFilesOfThisProcess(driveCount: number): number {

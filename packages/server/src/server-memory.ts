@@ -1,18 +1,20 @@
 /** The budget of this server, and what it uses of it (docs/adr/0111-one-budget.md). */
 import { getHeapStatistics } from "node:v8";
 import type { MemoryUse } from "@cfs/api";
-import { budgetOf, formatBytes, smallBudget, usableMemoryBytes } from "@cfs/core";
+import { budgetOf, formatBytes, smallBudget, usableCoreCount, usableMemoryBytes } from "@cfs/core";
 import type { Budget, Clock, Logger } from "@cfs/core";
 import { currentWorker } from "@cfs/engine";
 import { letHeapGrow } from "@cfs/native";
 import { StateMemory } from "@cfs/storage";
 import type { MemoryParts } from "./admin/memory-details.ts";
-import { spareFilesOfThisProcess } from "./process-limits.ts";
+import { shareFiles, spareFilesOfThisProcess } from "./process-limits.ts";
 
 export interface MemoryOptions {
   readonly data: readonly string[];
   /** Default: 512 MiB. */
   readonly memoryBytes?: number | undefined;
+  /** Default: one for each core. */
+  readonly driveThreads?: number | undefined;
 }
 
 export interface ServerMemory extends MemoryParts {
@@ -22,6 +24,8 @@ export interface ServerMemory extends MemoryParts {
   readonly memoryUse: () => MemoryUse | null;
   /** Descriptors for more open containers. */
   readonly spareFiles: number;
+  /** Descriptors for the reads of all drive threads. */
+  readonly threadFiles: number;
 }
 
 const openTablesMin = 256;
@@ -35,7 +39,8 @@ const passWorkers = new Set(["trimmer", "checker", "scrubber", "healer", "repair
 
 const isInPass = (): boolean => passWorkers.has(currentWorker() ?? "");
 
-export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = smallBudget.totalBytes }: MemoryOptions): ServerMemory {
+export function openMemory(clock: Clock, logger: Logger, options: MemoryOptions): ServerMemory {
+  const { data, memoryBytes = smallBudget.totalBytes, driveThreads = usableCoreCount() } = options;
   const budget = budgetOf(Math.min(memoryBytes, usableMemoryBytes()));
   // A file of options may come from a larger machine, and that must not keep the server down.
   if (budget.totalBytes < memoryBytes) {
@@ -49,7 +54,8 @@ export function openMemory(clock: Clock, logger: Logger, { data, memoryBytes = s
   const stateMemory = new StateMemory(clock, { ...budget, isInPass, spareTables, openTablesMax: openTablesMin + moreTables });
   const scaleMax = budget.recordBytes / smallBudget.recordBytes;
   const recordScale = (): number => Math.max(1, Math.min(stateMemory.tableBytes / tableBytesPerScale, scaleMax));
-  return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), spareFiles: files - stateCopies * spareTables };
+  const shares = shareFiles(files - stateCopies * spareTables, data.length, driveThreads);
+  return { budget, stateMemory, recordScale, memoryUse: () => useOf(budget), ...shares };
 }
 
 function useOf({ totalBytes }: Budget): MemoryUse | null {

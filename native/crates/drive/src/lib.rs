@@ -6,6 +6,7 @@
 //! The node binary provides nghttp2, so the tests of threads are in packages/drives.
 
 mod buffers;
+mod container;
 mod link;
 mod mailbox;
 mod pushes;
@@ -23,7 +24,7 @@ pub use pushes::{Pushes, proof_of};
 pub use reports::News;
 pub use service::{Options, Service};
 pub use stores::Place;
-pub use tables::Cipher;
+pub use tables::{Cipher, DriveCipher};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -4,7 +4,6 @@ use crate::link::Link;
 use crate::lock;
 use crate::pushes::Check;
 use crate::stores::Store;
-use crate::tables::ContainerName;
 use cfs_uring::Signal;
 use std::io;
 use std::os::fd::RawFd;
@@ -15,8 +14,6 @@ pub struct Letters {
     pub new_links: Vec<Arc<Link>>,
     /// These links need a turn.
     pub touched: Vec<u32>,
-    /// The event loop has lent these wanted containers, or cannot.
-    pub opened: Vec<ContainerName>,
     pub checks: Vec<Check>,
     pub stores: Vec<Store>,
     pub has_recall: bool,

@@ -4,12 +4,13 @@
 //! event loop once.
 
 use crate::buffers::Buffer;
+use crate::container::{Container, Progress};
 use crate::link::{Link, Shared};
-use crate::request::reply_start;
+use crate::request::{Permit, reply_start};
 use crate::service::Common;
-use crate::tables::{ContainerName, Loan};
+use crate::tables::Loan;
 use crate::window::Window;
-use cfs_uring::{Operation, Reactor};
+use cfs_uring::Reactor;
 use cfs_wire::Request;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::IoSlice;
@@ -21,18 +22,25 @@ pub const READ_SLOTS: usize = 256;
 const BUSY_BYTES_MAX: usize = 12 << 20;
 /// Replies that share one write.
 const REPLIES_PER_WRITE: usize = 64;
-/// Requests of one link that wait for their containers.
-const PARKED_MAX: usize = 1024;
 
 struct Read {
     link: u32,
-    /// None after its file was recalled: the event loop has the request then.
+    /// None after its drive was recalled: the event loop has the request then.
     request: Option<Request>,
     /// What comes before the bytes in the reply.
     start: Vec<u8>,
     buffer: Buffer,
+    container: u64,
     offset: u64,
     began: Instant,
+}
+
+struct Flight {
+    file: Container,
+    /// None when it has ended, and only the file is left to close.
+    read: Option<Read>,
+    /// Its drive was recalled, and may never answer.
+    is_given_up: bool,
 }
 
 pub struct Served {
@@ -48,12 +56,6 @@ pub struct Served {
     sent_bytes: usize,
     /// Requests whose reads have failed or were given up.
     unanswered: Vec<Request>,
-    /// They wait until the event loop has opened their containers.
-    parked: BTreeMap<ContainerName, Vec<Request>>,
-    /// They have waited, and do not wait again.
-    unparked: VecDeque<Request>,
-    /// Of both.
-    parked_count: usize,
 }
 
 impl Served {
@@ -67,22 +69,13 @@ impl Served {
             replies: VecDeque::new(),
             sent_bytes: 0,
             unanswered: Vec::new(),
-            parked: BTreeMap::new(),
-            unparked: VecDeque::new(),
-            parked_count: 0,
         }
-    }
-
-    /// Returns whether a request has waited for the container.
-    pub fn unpark(&mut self, container: &ContainerName) -> bool {
-        self.parked.remove(container).map(|requests| self.unparked.extend(requests)).is_some()
     }
 }
 
 pub struct Reads {
-    flights: Vec<Option<(Read, Arc<Loan>)>>,
+    flights: Vec<Option<Flight>>,
     free_slots: Vec<usize>,
-    /// Reads in flight whose files were recalled. Their drive may never answer.
     given_up_count: usize,
     /// Links that wait for memory or a slot. The first one gets the next.
     pub starved: VecDeque<u32>,
@@ -94,46 +87,59 @@ pub struct Reads {
 
 impl Reads {
     pub fn new(common: Arc<Common>) -> Self {
-        let (flights, free_slots) = ((0..READ_SLOTS).map(|_| None).collect(), (0..READ_SLOTS).rev().collect());
+        let (flights, free_slots) = ((0..common.read_slots).map(|_| None).collect(), (0..common.read_slots).rev().collect());
         Self { flights, free_slots, given_up_count: 0, starved: VecDeque::new(), busy_bytes: 0, extra_bytes: 0, common }
     }
 
     /// A drive that is out of service holds up nobody. Its reads keep their memory until they end.
     pub fn give_up_recalled(&mut self, links: &mut BTreeMap<u32, Served>, due: &mut BTreeMap<u32, u32>) {
-        for (read, _) in self.flights.iter_mut().flatten().filter(|(_, loan)| loan.is_recalled()) {
-            let Some(request) = read.request.take() else { continue };
+        for flight in self.flights.iter_mut().flatten().filter(|flight| !flight.is_given_up && flight.file.loan.is_recalled()) {
+            flight.is_given_up = true;
             self.given_up_count += 1;
+            let Some(read) = &mut flight.read else { continue };
             self.busy_bytes -= read.buffer.length;
             if let Some(served) = links.get_mut(&read.link) {
                 served.busy_bytes -= read.buffer.length;
                 served.reading_bytes -= read.buffer.length;
-                served.unanswered.push(request);
+                served.unanswered.extend(read.request.take());
                 due.entry(read.link).or_default();
             }
         }
     }
 
-    /// Returns the link that needs a turn.
-    pub fn end(&mut self, slot: usize, result: i64, links: &mut BTreeMap<u32, Served>) -> Option<u32> {
-        let (mut read, loan) = self.flights[slot].take().expect("a completion belongs to a read in flight");
-        let (link, length) = (read.link, read.buffer.length);
-        self.free_slots.push(slot);
-        if read.request.is_none() {
-            self.given_up_count -= 1;
-            return None;
+    /// Takes the result of a step of a read. Returns the link that needs a turn.
+    pub fn advance(&mut self, slot: usize, result: i64, links: &mut BTreeMap<u32, Served>, reactor: &mut Reactor) -> Option<u32> {
+        let mut flight = self.flights[slot].take().expect("a completion belongs to a read in flight");
+        let target = flight.read.as_ref().filter(|_| !flight.is_given_up).map(|read| (read.offset, read.buffer.view()));
+        // SAFETY: `flights` keeps the buffer until the result has come.
+        let Progress { result, is_over } = unsafe { flight.file.advance(result, target, reactor) };
+        let ended = result.and_then(|result| Some((flight.read.take()?, result))).filter(|_| !flight.is_given_up);
+        let link = ended.map(|(read, result)| self.end(read, result, &flight.file.loan, links));
+        if is_over {
+            self.given_up_count -= usize::from(flight.is_given_up);
+            self.free_slots.push(slot);
+        } else {
+            self.flights[slot] = Some(flight);
         }
+        link
+    }
+
+    fn end(&mut self, mut read: Read, result: i64, loan: &Loan, links: &mut BTreeMap<u32, Served>) -> u32 {
+        let (link, length) = (read.link, read.buffer.length);
         loan.count_read(length, read.began.elapsed());
         if let Some(served) = links.get_mut(&link) {
             served.reading_bytes -= length;
-            if result == length as i64 && loan.decrypt.as_ref().is_none_or(|decrypt| decrypt(read.buffer.bytes_mut(), read.offset)) {
+            if result == length as i64
+                && loan.decrypt.as_ref().is_none_or(|decrypt| decrypt(read.buffer.bytes_mut(), read.container, read.offset))
+            {
                 served.replies.push_back(read);
-                return Some(link);
+                return link;
             }
             served.busy_bytes -= length;
             served.unanswered.extend(read.request.take());
         }
         self.busy_bytes -= length;
-        Some(link)
+        link
     }
 
     /// The link has closed. Its reads in flight end by themselves.
@@ -154,14 +160,12 @@ impl Reads {
         let (link, stream) = (served.link.number, served.link.stream);
         served.is_limited = false;
         let mut is_starved = false;
-        while let Some(requests) = shared.session.requests(stream).filter(|_| !shared.is_finished) {
-            let was_parked = !served.unparked.is_empty();
-            let queue = if was_parked { &mut served.unparked } else { requests };
+        while let Some(queue) = shared.session.requests(stream).filter(|_| !shared.is_finished) {
             let Some(request) = queue.pop_front() else { break };
             let admitted = self.common.tables.read().unwrap_or_else(PoisonError::into_inner).admit(&request.head);
             match admitted {
-                Some((permit, Some(loan))) if self.given_up_count < READ_SLOTS / 2 => {
-                    let (id, offset, length) = (permit.id, permit.offset, permit.length);
+                Some((permit, loan)) if 2 * self.given_up_count < self.flights.len() => {
+                    let Permit { id, container, offset, length, .. } = permit;
                     let is_own_limit = served.busy_bytes + length > served.window.bytes();
                     served.is_limited = is_own_limit || self.busy_bytes + length > BUSY_BYTES_MAX + self.extra_bytes;
                     if served.is_limited || self.free_slots.is_empty() || self.starved.front().is_some_and(|&first| first != link) {
@@ -172,22 +176,13 @@ impl Reads {
                     if let Some(buffer) = self.common.buffers.take(length) {
                         self.starved.pop_front();
                         let (start, began) = (reply_start(id, length), Instant::now());
-                        self.begin(served, Read { link, request: Some(request), start, buffer, offset, began }, loan, reactor);
+                        self.begin(served, Read { link, request: Some(request), start, buffer, container, offset, began }, loan, reactor);
                     } else {
                         served.unanswered.push(request);
                     }
                 }
-                Some((permit, None)) if !was_parked && served.parked_count < PARKED_MAX => {
-                    let name = (permit.drive_id.to_vec(), permit.container);
-                    if !served.parked.contains_key(&name) {
-                        self.common.reports.tell(|news| news.wanted.push(name.clone()));
-                    }
-                    served.parked.entry(name).or_default().push(request);
-                    served.parked_count += 1;
-                }
                 _ => served.unanswered.push(request),
             }
-            served.parked_count -= usize::from(was_parked);
         }
         for request in served.unanswered.drain(..) {
             shared.session.give_back(stream, &request.head);
@@ -207,9 +202,8 @@ impl Reads {
         for bytes in [&mut self.busy_bytes, &mut served.busy_bytes, &mut served.reading_bytes] {
             *bytes += read.buffer.length;
         }
-        // SAFETY: `flights` keeps the buffer and the loan until the slot is reported.
-        unsafe { reactor.transfer(slot, Operation::Read, loan.fd, read.offset, &[read.buffer.view()]) };
-        self.flights[slot] = Some((read, loan));
+        let file = Container::open(loan, read.container, slot, reactor);
+        self.flights[slot] = Some(Flight { file, read: Some(read), is_given_up: false });
     }
 
     pub fn send_replies(&mut self, served: &mut Served, shared: &mut Shared) {

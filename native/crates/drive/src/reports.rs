@@ -1,7 +1,6 @@
 //! What the threads tell the event loop. It takes the news in batches.
 
 use crate::lock;
-use crate::tables::ContainerName;
 use cfs_uring::Signal;
 use std::io;
 use std::sync::Mutex;
@@ -14,10 +13,8 @@ const READS_MAX: usize = 1 << 16;
 pub struct News {
     /// Links whose sessions have events.
     pub links: Vec<u32>,
-    /// Loans of files that have ended. No thread uses these descriptors any more.
+    /// Loans of drives that have ended. No thread has a file of them open any more.
     pub loans: Vec<u32>,
-    /// Reads wait for these containers, until `Service::opened`.
-    pub wanted: Vec<ContainerName>,
     /// Orders whose fragments have come, with their proofs. That of a wrong fragment is empty.
     pub checked: Vec<(u32, Vec<u8>)>,
     /// Fragments wait for their orders. `Pushes::expire` takes this number.

@@ -4,10 +4,11 @@ use crate::buffers::Buffers;
 use crate::link::Link;
 use crate::mailbox::Mailbox;
 use crate::pushes::{Intake, Pushes};
+use crate::reads::READ_SLOTS;
 use crate::reports::{News, Reports};
 use crate::request::Key;
 use crate::stores::{Place, Store};
-use crate::tables::{Cipher, Loan, Tables};
+use crate::tables::{DriveCipher, Loan, Tables};
 use crate::worker::Worker;
 use cfs_wire::{Session, Sockets};
 use std::io;
@@ -22,6 +23,8 @@ pub struct Options {
     pub push_bytes: usize,
     /// What the windows of reads may grow by.
     pub read_bytes: usize,
+    /// Containers that all threads together may have open. Each thread gets at least one.
+    pub files_max: usize,
     pub sockets: Sockets,
 }
 
@@ -32,6 +35,8 @@ pub(crate) struct Common {
     pub pushes: Arc<Pushes>,
     pub buffers: Arc<Buffers>,
     pub free_window_bytes: Arc<AtomicUsize>,
+    /// Reads that one thread may have in flight. Each has a descriptor.
+    pub read_slots: usize,
     pub sockets: Sockets,
 }
 
@@ -48,13 +53,14 @@ pub struct Service {
 }
 
 impl Service {
-    pub fn new(Options { threads_max, push_bytes, read_bytes, sockets }: Options) -> io::Result<Self> {
+    pub fn new(Options { threads_max, push_bytes, read_bytes, files_max, sockets }: Options) -> io::Result<Self> {
         let common = Arc::new(Common {
             tables: RwLock::default(),
             reports: Arc::new(Reports::new()?),
             pushes: Arc::new(Pushes::new(push_bytes)),
             buffers: Buffers::new(push_bytes + read_bytes),
             free_window_bytes: Arc::new(read_bytes.into()),
+            read_slots: (files_max / threads_max.max(1)).clamp(1, READ_SLOTS),
             sockets,
         });
         Ok(Self { threads_max, threads: Vec::new(), last_link: 0, common })
@@ -115,15 +121,11 @@ impl Service {
         self.tables().key = Some(key);
     }
 
-    /// The descriptor must stay open until the news name the number of the loan.
-    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32, decrypt: Option<Cipher>) {
-        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, decrypt, Arc::clone(&self.common.reports)));
+    /// The folder of the containers must stay open until the news name the number of the loan.
+    pub fn lend(&self, drive_id: &[u8], folder: RawFd, number: u32, decrypt: Option<DriveCipher>) {
+        let loan = Loan::new(folder, number, decrypt, Arc::clone(&self.common.reports));
+        let old = self.tables().lend(drive_id, loan);
         self.end_loan(old);
-    }
-
-    /// Answers a wanted container. If it is not lent by now, its reads go to the event loop.
-    pub fn opened(&self, drive_id: &[u8], container: u64) {
-        self.threads.iter().for_each(|thread| thread.mailbox.post(|letters| letters.opened.push((drive_id.to_vec(), container))));
     }
 
     pub fn pushes(&self) -> &Pushes {
@@ -138,8 +140,8 @@ impl Service {
         true
     }
 
-    pub fn recall(&self, drive_id: &[u8], container: u64, number: u32) {
-        let old = self.tables().recall(drive_id, container, number);
+    pub fn recall(&self, drive_id: &[u8], number: u32) {
+        let old = self.tables().recall(drive_id, number);
         self.end_loan(old);
     }
 

@@ -87,7 +87,9 @@ impl Worker {
         let (link, events) = match wake {
             Wake::Ready { token: LETTERS, .. } => return self.read_letters(),
             Wake::Ready { token, events } => (Some(token as u32), events),
-            Wake::Transferred { slot: slot @ ..READ_SLOTS, result } => (self.reads.end(slot, result, &mut self.links), 0),
+            Wake::Transferred { slot: slot @ ..READ_SLOTS, result } => {
+                (self.reads.advance(slot, result, &mut self.links, &mut self.reactor), 0)
+            }
             Wake::Transferred { slot, result } => return self.stores.end(slot, result, &self.common.reports),
             Wake::Send { token, step } => {
                 let link = self.sends.link_of(token);
@@ -109,11 +111,6 @@ impl Worker {
         }
         for link in letters.touched {
             self.due.entry(link).or_default();
-        }
-        for container in &letters.opened {
-            for link in self.links.iter_mut().filter_map(|(&link, served)| served.unpark(container).then_some(link)) {
-                self.due.entry(link).or_default();
-            }
         }
         self.checks.extend(letters.checks);
         self.stores.waiting.extend(letters.stores);

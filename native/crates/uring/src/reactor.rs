@@ -7,6 +7,7 @@
 //! descriptor may be reported without a reason, so it must not block.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ffi::CStr;
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::time::Duration;
@@ -28,6 +29,7 @@ const TRANSFER: u64 = 0;
 const SEND: u64 = 1;
 const REMOVAL: u64 = 2;
 const POLLS: [(u64, u32); 2] = [(3, READABLE), (4, WRITABLE)];
+const FILE: u64 = 5;
 const RING_TOKEN: u64 = u64::MAX;
 /// `IORING_SEND_ZC_REPORT_USAGE`. A notification is then negative if the kernel has copied.
 const REPORT_USAGE: u16 = 1 << 3;
@@ -36,7 +38,8 @@ const REPORT_USAGE: u16 = 1 << 3;
 #[derive(Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum Wake {
-    /// A transfer has ended. Only a read at the end of its file is short.
+    /// A transfer has ended. Only a read at the end of its file is short. An open and a close end
+    /// in this way too.
     Transferred { slot: usize, result: i64 },
     /// A watched descriptor is `READABLE` or `WRITABLE`.
     Ready { token: u64, events: u32 },
@@ -60,7 +63,7 @@ pub struct Reactor {
     /// With the signal of the ring. None: the ring watches the sockets.
     epoll: Option<(OwnedFd, Signal)>,
     flights: Box<[Flight]>,
-    /// Transfers and sends whose memory the kernel may use.
+    /// Transfers and sends whose memory the kernel may use, and opens and closes.
     borrowed_count: usize,
     queued: VecDeque<squeue::Entry>,
     /// The events that the kernel looks for.
@@ -123,6 +126,30 @@ impl Reactor {
             (_, views) => opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
         };
         self.queued.push_back(entry.user_data((slot as u64) << KIND_BITS | TRANSFER));
+    }
+
+    /// Queues an open in a free slot. Its result is the descriptor. Without `is_quick` a thread of
+    /// the kernel does it: FUSE and NFS wait for their server, although the ring asks them not to.
+    ///
+    /// # Safety
+    /// The name stays in place, and the folder stays open, until the slot is reported.
+    pub unsafe fn open_file(&mut self, slot: usize, folder: RawFd, name: &CStr, flags: i32, is_quick: bool) {
+        self.queue_for_file(slot, opcode::OpenAt::new(types::Fd(folder), name.as_ptr()).flags(flags).build(), is_quick);
+    }
+
+    /// Queues a close in a free slot. `open_file` explains `is_quick`.
+    ///
+    /// # Safety
+    /// The descriptor has no other owner, and no transfer.
+    pub unsafe fn close_file(&mut self, slot: usize, fd: RawFd, is_quick: bool) {
+        self.queue_for_file(slot, opcode::Close::new(types::Fd(fd)).build(), is_quick);
+    }
+
+    fn queue_for_file(&mut self, slot: usize, entry: squeue::Entry, is_quick: bool) {
+        assert!(!self.flights[slot].is_active(), "a file is opened and closed in a free slot");
+        let flags = if is_quick { squeue::Flags::empty() } else { squeue::Flags::ASYNC };
+        self.borrowed_count += 1;
+        self.queued.push_back(entry.flags(flags).user_data((slot as u64) << KIND_BITS | FILE));
     }
 
     /// Queues a send without a copy. A kernel that has none reports an error in `Sent`.
@@ -212,7 +239,7 @@ impl Reactor {
     /// Returns how many entries wait in the ring.
     fn fill(&mut self) -> usize {
         let Some(mut submission) = self.ring.as_mut().map(IoUring::submission) else { return 0 };
-        // SAFETY: the callers of `transfer` and `send` keep the memory that entries point to.
+        // SAFETY: whoever has queued an entry keeps the memory that it points to.
         while self.queued.front().is_some_and(|entry| unsafe { submission.push(entry) }.is_ok()) {
             self.queued.pop_front();
         }
@@ -237,6 +264,10 @@ impl Reactor {
             let (token, result) = (entry.user_data() >> KIND_BITS, entry.result());
             match entry.user_data() & ((1 << KIND_BITS) - 1) {
                 TRANSFER => self.advance(token as usize, result, wakes),
+                FILE => {
+                    self.borrowed_count -= 1;
+                    wakes.push(Wake::Transferred { slot: token as usize, result: result.into() });
+                }
                 SEND => {
                     let is_notification = cqueue::notif(entry.flags());
                     if !is_notification {

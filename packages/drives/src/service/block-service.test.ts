@@ -4,11 +4,13 @@
  */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { open } from "node:fs/promises";
+import { readdirSync, readlinkSync } from "node:fs";
+import { mkdir, open, rename, rm, symlink, writeFile } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { withTrace } from "@cfs/core";
 import { encodePushedName } from "@cfs/session";
-import { openPlain, RingIo } from "@cfs/storage";
+import { RingIo } from "@cfs/storage";
 import { describe, expect, test, vi } from "vitest";
 import { BlockBed } from "../testing/block-bed.ts";
 import type { BlockBedKind, TestMount } from "../testing/block-bed.ts";
@@ -36,11 +38,26 @@ async function outcome(mount: TestMount, ticket: Uint8Array, offsetBytes = 0, le
   return answer.equals(content.subarray(offsetBytes, offsetBytes + lengthBytes)) ? "right" : "wrong bytes";
 }
 
-/** Gives the threads another descriptor for the container. Returns the recall. */
-function lendInstead(bed: BlockBed, { container }: TicketPlace, fd: number): () => Promise<void> {
-  let recall = (): Promise<void> => Promise.reject(new Error("nothing was lent"));
-  bed.threads.lend("d", container, { path: "", sizeBytes: 0, options: openPlain, lend: (borrow) => (recall = borrow(fd)) });
-  return recall;
+function pathOf(bed: BlockBed, container: number): string {
+  return join(bed.directory, "segments", `c${String(container).padStart(8, "0")}.cfs`);
+}
+
+/** Reads of the threads wait until it is written. The event loop keeps a file that it has open. */
+async function pipeInstead(bed: BlockBed, container: number): Promise<FileHandle> {
+  await rm(pathOf(bed, container), { force: true });
+  execFileSync("mkfifo", [pathOf(bed, container)], patiently);
+  return open(pathOf(bed, container), "r+");
+}
+
+/** The descriptors of this process for this path, and for all paths that begin with it. */
+function openCount(path: string): number {
+  return readdirSync("/proc/self/fd").filter((fd) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${fd}`).startsWith(path);
+    } catch {
+      return false;
+    }
+  }).length;
 }
 
 describe.each<BlockBedKind>(["memory", "no io_uring", ...threadKinds])("block service: %s", (kind) => {
@@ -93,7 +110,9 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadKinds])("block se
     await bed.containers.release("d");
     expect(await outcome(mount, ticket)).toBe("NO_DEVICE");
     const again = await bed.containers.open("d", bed.directory);
+    const beforeCount = bed.loopCount;
     expect([await outcome(mount, ticket), await outcome(mount, ticket)]).toEqual(["right", "right"]);
+    expect(bed.loopCount - beforeCount).toBe(hasThreads ? 1 : 2);
     await again.trim(place.container, 0, 2);
     expect(await outcome(mount, ticket)).toBe("NOT_FOUND");
   });
@@ -152,29 +171,83 @@ describe.each(threadCounts.slice(0, 2))("%i drive threads", (threadCount) => {
   test("the event loop repeats a read that has failed", patiently, async () => {
     await using bed = await BlockBed.open(threadCount);
     const [{ place, ticket }, mount] = [await bed.store(content), await bed.mount()];
-    await using unreadable = await open(join(bed.directory, "unreadable"), "w");
-    const recall = lendInstead(bed, place, unreadable.fd);
+    await rm(pathOf(bed, place.container));
+    await mkdir(pathOf(bed, place.container));
     expect([await outcome(mount, ticket), bed.loopCount]).toEqual(["right", 1]);
-    await recall();
   });
 
-  test("reads that hang are given up at the recall, which waits for them", patiently, async () => {
+  test("they open any number of containers without the event loop, and keep none open", patiently, async () => {
+    await using bed = await BlockBed.open(threadCount, { filesMax: 8 });
+    const [mount, numbers] = [await bed.mount(), Array.from({ length: 300 }, (_, at) => 99_999_900 + at)];
+    for (const [at, number] of numbers.entries()) await writeFile(pathOf(bed, number), content.subarray(at, at + 4096));
+    const read = (container: number): Promise<Buffer | string> =>
+      mount.read(bed.tickets.issue({ driveId: "d", container, offsetBytes: 0, sizeBytes: 4096 }));
+    const opens = vi.spyOn(bed.io, "open");
+    const answers = await Promise.all(numbers.map(read));
+    expect(answers.every((bytes, at) => content.subarray(at, at + 4096).equals(Buffer.from(bytes)))).toBe(true);
+    expect([bed.loopCount, opens.mock.calls.length]).toEqual([0, 0]);
+    await expect.poll(() => openCount(join(bed.directory, "segments/c")), patiently).toBe(0);
+    await symlink(pathOf(bed, 99_999_900), pathOf(bed, 7));
+    await rm(pathOf(bed, 99_999_901));
+    expect([typeof (await read(7)), await read(99_999_901)]).toEqual(["string", "NOT_FOUND"]);
+  });
+
+  test("they have no more files open than their limit", patiently, async () => {
+    await using bed = await BlockBed.open(threadCount, { filesMax: 3 * threadCount });
+    const [mount, ticket] = [await bed.mount(), bed.tickets.issue({ driveId: "d", container: 9, offsetBytes: 0, sizeBytes: 4096 })];
+    await using pipe = await pipeInstead(bed, 9);
+    const reads = Array.from({ length: 12 }, () => mount.read(ticket));
+    for (let left = reads.length; left > 0; left--) {
+      await expect.poll(() => openCount(pathOf(bed, 9)) - 1, patiently).toBe(Math.min(3, left));
+      await pipe.write(content.subarray(0, 4096));
+      await expect.poll(() => bed.meteredBytes, patiently).toBe(4096 * (reads.length - left + 1));
+    }
+    expect([new Set((await Promise.all(reads)).map((bytes) => bytes.length)), bed.loopCount]).toEqual([new Set([4096]), 0]);
+  });
+
+  test("a ticket never opens the drive that has taken the path of its own", patiently, async () => {
+    await using bed = await BlockBed.open(threadCount);
+    const [{ place, ticket }, mount] = [await bed.store(content.subarray(0, 4096)), await bed.mount()];
+    await rename(join(bed.directory, "segments"), join(bed.directory, "pulled"));
+    await mkdir(join(bed.directory, "segments"));
+    await writeFile(pathOf(bed, place.container), randomBytes(4096));
+    expect([await outcome(mount, ticket), bed.loopCount]).toEqual(["right", 0]);
+    await bed.containers.release("d");
+    expect(openCount(bed.directory)).toBe(0);
+    await bed.containers.open("e", bed.directory);
+    expect(await outcome(mount, bed.tickets.issue({ ...place, driveId: "e" }))).toBe("wrong bytes");
+    expect(await outcome(mount, ticket)).toBe("NO_DEVICE");
+  });
+
+  test("reads that hang are given up when their drive leaves, and its folder waits for them", patiently, async () => {
     await using bed = await BlockBed.open(threadCount);
     const [{ place, ticket }, mount] = [await bed.store(content), await bed.mount()];
-    execFileSync("mkfifo", [join(bed.directory, "hanging")], patiently);
-    await using hanging = await open(join(bed.directory, "hanging"), "r+");
-    const recall = lendInstead(bed, place, hanging.fd);
+    await using hanging = await pipeInstead(bed, place.container);
     const reads = [0, 1].map(() => outcome(mount, ticket, 0, content.length));
-    // Requests are taken in order, so the reads are in flight after this. They fill the budget.
-    expect([await outcome(mount, ticket, 1), bed.loopCount]).toEqual(["ACCESS_DENIED", 1]);
+    // They fill the budget. The event loop and this test have the other descriptors.
+    await expect.poll(() => openCount(pathOf(bed, place.container)), patiently).toBe(4);
     let isBack = false;
-    const recalled = recall().then(() => (isBack = true));
-    expect(await Promise.all(reads)).toEqual(["right", "right"]);
-    expect([await outcome(mount, ticket, 0, content.length), bed.loopCount, isBack]).toEqual(["right", 3, false]);
+    const released = bed.containers.release("d").then(() => (isBack = true));
+    expect(await Promise.all(reads)).toEqual(["NO_DEVICE", "NO_DEVICE"]);
+    await mkdir(join(bed.directory, "other"));
+    await (await bed.containers.open("d", join(bed.directory, "other"))).beginTerm(1);
+    const other = await bed.store(content);
+    for (const _ of [0, 1]) expect(await outcome(mount, other.ticket, 0, content.length)).toBe("right");
+    expect([bed.loopCount, isBack]).toEqual([3, false]);
     await hanging.writeFile(Buffer.alloc(2 * content.length));
-    await recalled;
-    expect(await outcome(mount, ticket)).toBe("right");
+    await released;
+    expect(openCount(join(bed.directory, "segments"))).toBe(1);
   });
+});
+
+test.skipIf(threadCounts.length === 0)("drive threads read no container before the whole drive is encrypted", patiently, async () => {
+  await using bed = await BlockBed.open(1, { isEncrypted: true, plainContainer: content });
+  const [mount, ticket] = [await bed.mount(), bed.tickets.issue({ driveId: "d", container: 1, offsetBytes: 0, sizeBytes: 8192 })];
+  // An interrupted conversion leaves such a copy.
+  await writeFile(pathOf(bed, 1), Buffer.alloc(8192));
+  expect([await outcome(mount, ticket), await outcome(mount, ticket), bed.loopCount]).toEqual(["right", "right", 2]);
+  await bed.convert(1);
+  expect([await outcome(mount, ticket), await outcome(mount, ticket, 4096), bed.loopCount]).toEqual(["right", "right", 3]);
 });
 
 test.skipIf(threadCounts.length === 0)("drive threads decrypt what they read from an encrypted drive", patiently, async () => {
@@ -189,10 +262,8 @@ test.skipIf(threadCounts.length === 0)("drive threads decrypt what they read fro
 test.skipIf(threadCounts.length === 0)("the window of a link grows while its reads wait for a drive", patiently, async () => {
   await using bed = await BlockBed.open(1);
   const [quick, mount] = [await bed.store(content), await bed.mount()];
-  execFileSync("mkfifo", [join(bed.directory, "slow")], patiently);
-  await using slow = await open(join(bed.directory, "slow"), "r+");
-  const place = { ...quick.place, container: 99 };
-  const [recall, ticket] = [lendInstead(bed, place, slow.fd), bed.tickets.issue(place)];
+  await using slow = await pipeInstead(bed, 99);
+  const ticket = bed.tickets.issue({ ...quick.place, container: 99 });
   // Three slow reads leave a quarter of the first window, and the last read needs more.
   expect(await outcome(mount, quick.ticket)).toBe("right");
   const waiting = [0, 1, 2].map(() => mount.read(ticket, 0, 1 << 20));
@@ -200,5 +271,5 @@ test.skipIf(threadCounts.length === 0)("the window of a link grows while its rea
   const large = outcome(mount, quick.ticket, 0, 2 << 20);
   expect(await Promise.all([...passing, large])).toEqual(Array(5).fill("right"));
   await slow.writeFile(Buffer.alloc(3 << 20));
-  await Promise.all([...waiting, recall()]);
+  await Promise.all(waiting);
 });

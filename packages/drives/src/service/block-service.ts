@@ -59,16 +59,7 @@ export class BlockService {
     if (threads === undefined) return;
     parts.containers.takeThreadReads = (driveId) => threads.takeCounts(driveId);
     parts.inbox.orderThreads = (order, onCame) => threads.order(order, onCame);
-    threads.onWanted = (driveId, container) => this.#lend(threads, driveId, container);
     threads.onRead = (bytes, tookMs) => meter?.onRead(bytes, meter.nowMs() - tookMs);
-  }
-
-  async #lend(threads: BlockThreads, driveId: string, container: number): Promise<void> {
-    const { containers } = this.#parts;
-    const drive = containers.get(driveId);
-    await drive?.withFile(container, (file) => {
-      if (containers.get(driveId) === drive) threads.lend(driveId, container, file);
-    });
   }
 
   /** The listener closes the connection when the node stops. */
@@ -125,7 +116,7 @@ export class BlockService {
   }
 
   #read(mount: Mount, { id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Promise<void> {
-    const { tickets, containers, pool } = this.#parts;
+    const { tickets, containers, pool, threads } = this.#parts;
     const place = tickets.check(ticket);
     if (
       offsetBytes % blockBytes !== 0 ||
@@ -136,6 +127,8 @@ export class BlockService {
       throw new CfsError("ACCESS_DENIED", `${lengthBytes} bytes at ${offsetBytes} are not blocks of the fragment that the ticket names`);
     const read = async (): Promise<void> => {
       if (mount.isClosed) return;
+      // The first read of a drive comes here, and the threads answer the next ones.
+      if (threads !== undefined) await threads.lend(containers, place.driveId);
       const buffer = pool.tryTake(lengthBytes) ?? (await pool.takeOrWait(lengthBytes));
       try {
         const drive = containers.get(place.driveId);

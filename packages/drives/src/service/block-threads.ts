@@ -1,6 +1,6 @@
 /**
  * The drive threads of a node, with the tables that they work by: the key of tickets, the
- * containers that are open, and the orders for pushed fragments (docs/adr/0123).
+ * drives in service, and the orders for pushed fragments (docs/adr/0123).
  *
  * A thread answers a read only with its bytes. Every other request reaches block-service.ts, and
  * so does a read that has failed. So the threads have no rule and no error of their own.
@@ -11,7 +11,7 @@ import { DriveThreads } from "@cfs/native";
 import type { DriveThreadsOptions } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import { encodePushedName } from "@cfs/session";
-import type { Io, IoFile, StorableFragment } from "@cfs/storage";
+import type { Io, NodeContainers, StorableFragment } from "@cfs/storage";
 import { pushWaitMs } from "./fragment-inbox.ts";
 import type { StoreOrder } from "./fragment-inbox.ts";
 import type { Tickets } from "./tickets.ts";
@@ -23,7 +23,7 @@ export interface BlockThreadsParts {
   readonly logger: Logger;
 }
 
-export interface BlockThreadsOptions extends Pick<DriveThreadsOptions, "sockets"> {
+export interface BlockThreadsOptions extends Pick<DriveThreadsOptions, "filesMax" | "sockets"> {
   readonly threadCount: number;
   /** See `Budget`. */
   readonly transferBytes: number;
@@ -46,8 +46,6 @@ export class BlockThreads {
   #isClosed = false;
   /** Hears of each read that a thread has answered. */
   onRead: (bytes: number, tookMs: number) => void = () => {};
-  /** Lends a container that reads wait for. If it does not, the event loop gets them. */
-  onWanted: (driveId: string, container: number) => Promise<void> = () => Promise.resolve();
 
   /** With 0 threads, or without io_uring, the event loop does all work. */
   constructor(parts: BlockThreadsParts, options: BlockThreadsOptions) {
@@ -88,13 +86,11 @@ export class BlockThreads {
   }
 
   #open(): DriveThreads {
-    const { transferBytes, sockets } = this.#options;
+    const { transferBytes, filesMax, sockets } = this.#options;
     return new DriveThreads(
-      { threadsMax: this.#threadCount, pushBytes: transferBytes, readBytes: transferBytes / 2, sockets },
+      { threadsMax: this.#threadCount, pushBytes: transferBytes, readBytes: transferBytes / 2, filesMax, sockets },
       {
         onReads: () => (this.#cancelMeter ??= this.#parts.clock.after(meterMs, () => this.#meter())),
-        // The event loop meets a failure again when it reads, and reports it then.
-        onWanted: (driveId, container, goOn) => void this.onWanted(driveId, container).then(goOn, goOn),
         onUnordered: (expire) => this.#expireLater(expire),
         onFailed: (reason) => assert(false, `drive threads never end by themselves, but one has: ${reason}`),
       },
@@ -126,10 +122,16 @@ export class BlockThreads {
     this.#threads?.setKey(this.#parts.tickets.key);
   }
 
-  /** The threads read the container by themselves until its file is closed. */
-  lend(driveId: string, container: number, file: IoFile): void {
-    const threads = this.#threads;
-    if (threads !== null) file.lend?.((fd, cipher) => threads.lend(driveId, container, fd, cipher));
+  /** The threads read the containers of the drive by themselves, until it leaves the service. */
+  async lend(containers: Pick<NodeContainers, "get">, driveId: string): Promise<void> {
+    const drive = containers.get(driveId);
+    if (drive === null || this.#threadCount === 0) return;
+    // Without the folder the event loop reads, and reports what is wrong with the drive.
+    const folder = await drive.folder().catch((reason: unknown) => {
+      if (!(reason instanceof CfsError)) throw reason;
+    });
+    if (containers.get(driveId) === drive)
+      this.#withThreads((threads) => folder?.lend?.((fd, cipher) => threads.lend(driveId, fd, cipher)));
   }
 
   /** The quick and the slow reads of a drive since the last call. */

@@ -1,5 +1,5 @@
 /** A block service in memory, or on a real drive with TLS, and mounts that ask it. */
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { CfsError, silentLogger } from "@cfs/core";
 import type { ClusterId, NodeId } from "@cfs/core";
@@ -22,9 +22,12 @@ export type BlockBedKind = "memory" | "no io_uring" | "epoll" | "zeroCopy" | num
 
 export interface BlockBedOptions {
   readonly isEncrypted?: boolean;
+  /** Container 1 of an encrypted drive, from before its key. */
+  readonly plainContainer?: Uint8Array;
   /** Without it, the pushes that reach the event loop are listed in `pushed`. */
   readonly hasInbox?: boolean;
   readonly transferBytes?: number;
+  readonly filesMax?: number;
 }
 
 export const blockBedCluster: string = "ab".repeat(16);
@@ -57,12 +60,14 @@ export class TestMount {
   }
 }
 
-async function encrypting(io: Io, directory: string): Promise<Io> {
+async function encrypting(io: Io, directory: string, { plainContainer }: BlockBedOptions): Promise<DriveKeys> {
   const [parts, id] = [{ io, clock, random: seededRandom(1) }, blockBedCluster];
   const keys = await DriveKeys.open(parts, { command: `echo ${id}${id}` });
-  using drive = await Drive.format({ ...parts, keys }, directory, { clusterId: id as ClusterId, nodeId: id as NodeId });
+  const owner = { clusterId: id as ClusterId, nodeId: id as NodeId };
+  using drive = await Drive.format({ ...parts, keys: plainContainer ? await DriveKeys.open(parts, null) : keys }, directory, owner);
+  if (plainContainer) await writeFile(`${directory}/segments/c00000001.cfs`, plainContainer);
   await keys.admit(drive);
-  return keys.io;
+  return keys;
 }
 
 export class BlockBed {
@@ -82,15 +87,20 @@ export class BlockBed {
   #connect: () => Promise<Connection> = () => Promise.reject(new Error("the bed does not listen"));
   /** Revokes the certificate of all mounts. */
   revoke: () => void = () => {};
+  /** Encrypts a plain container. */
+  convert: (container: number) => Promise<void> = () => Promise.reject(new Error("the drive has no key"));
 
-  private constructor(below: Io, directory: string, kind: BlockBedKind, { transferBytes = 32 << 20 }: BlockBedOptions) {
+  private constructor(below: Io, directory: string, kind: BlockBedKind, { transferBytes = 32 << 20, filesMax = 4096 }: BlockBedOptions) {
     const [io, threadCount] = [new AbandonableIo(below), typeof kind === "number" ? kind : 2];
     const sockets = kind === "epoll" || kind === "zeroCopy" ? kind : undefined;
     this.io = io;
     this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId: blockBedCluster, usesThreads: true });
     this.directory = directory;
     this.containers = new NodeContainers(io);
-    this.threads = new BlockThreads({ io, tickets: this.tickets, clock, logger: silentLogger }, { threadCount, transferBytes, sockets });
+    this.threads = new BlockThreads(
+      { io, tickets: this.tickets, clock, logger: silentLogger },
+      { threadCount, transferBytes, filesMax, sockets },
+    );
     this.#stack.defer(() => this.threads.close());
     this.#stack.defer(() => this.containers.close());
     this.#stack.defer(() => this.inbox.close());
@@ -100,9 +110,12 @@ export class BlockBed {
     const engine = kind === "no io_uring" ? "threads" : "automatic";
     const io = kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine });
     const directory = kind === "memory" ? "/d" : await mkdtemp(fileURLToPath(new URL("../../node_modules/blocks-", import.meta.url)));
-    const bed = new BlockBed(options.isEncrypted === true ? await encrypting(io, directory) : io, directory, kind, options);
+    const keys = options.isEncrypted === true ? await encrypting(io, directory, options) : null;
+    const bed = new BlockBed(keys?.io ?? io, directory, kind, options);
+    if (keys !== null) bed.convert = (container) => keys.driveOf(directory).convert(container);
     await io.makeDirectory(directory);
     await (await bed.containers.open("d", directory)).beginTerm(1);
+    await bed.threads.lend(bed.containers, "d");
     await bed.#listen(options);
     return bed;
   }

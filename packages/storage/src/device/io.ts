@@ -50,7 +50,7 @@ export interface IoFile {
   /**
    * Gives the descriptor to `borrow`, unless the file is lent already or closing. Closing calls
    * what `borrow` has returned, and waits for it. Missing where a file has no descriptor.
-   * What is read from it needs `cipher`, if there is one.
+   * What is read from it needs `cipher`, if there is one. For a folder, that means its containers.
    */
   lend?(borrow: (fd: number, cipher?: SectorCipher) => () => Promise<void>): void;
 }

@@ -82,6 +82,13 @@ export class EncryptedDrive {
     );
   }
 
+  /** It is lent only when all containers are encrypted, because a copy in it may be unfinished. */
+  async openFolder(path: string, options: OpenOptions): Promise<EncryptedFile> {
+    const backing = { file: await this.#io.open(path, options), cipher: this.cipher.containers };
+    const parts = { io: this.#io, scratch: this.#scratch.containers, mayLend: (): boolean => this.#plain.size === 0 };
+    return new EncryptedFile({ ...parts, inTurn: (work) => work(), onClosed: () => undefined }, path, 0, backing);
+  }
+
   openContainer(number: number, options: OpenOptions): Promise<EncryptedFile> {
     return this.#inTurn(number, async () => {
       const [io, path, plain] = [this.#io, this.#pathOf(number), this.#plain.get(number)];

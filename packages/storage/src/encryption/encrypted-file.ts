@@ -1,5 +1,5 @@
 /**
- * An open journal file or container of an encrypted drive.
+ * An open journal file or container of an encrypted drive, or the folder of its containers.
  *
  * Reads decrypt in place. Writes must leave their views as they are, so they encrypt into scratch
  * memory. That is not the shared pool: callers hold its buffers, and would wait for each other.
@@ -26,6 +26,8 @@ export interface EncryptedFileParts {
   /** Runs a change of the file, but not during its conversion. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
   readonly onClosed: () => void;
+  /** Default: always. */
+  readonly mayLend?: () => boolean;
 }
 
 export class EncryptedFile implements IoFile {
@@ -53,7 +55,7 @@ export class EncryptedFile implements IoFile {
 
   lend(borrow: Parameters<NonNullable<IoFile["lend"]>>[0]): void {
     const { file, cipher } = this.backing;
-    file.lend?.((fd) => borrow(fd, cipher));
+    if (this.#parts.mayLend?.() !== false) file.lend?.((fd) => borrow(fd, cipher));
   }
 
   /** A part of a sector at the end of the file cannot be decrypted, and does not count. */

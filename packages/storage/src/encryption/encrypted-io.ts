@@ -16,6 +16,7 @@ import { EncryptedFile } from "./encrypted-file.ts";
 
 /** A drive may be called "journal" itself, so the names of the files count too. */
 const encryptedPattern = /^(.*)\/(?:journal\/(?:\d+|\w+-\w+)\.(?:log|tmp)|segments\/c(\d+)\.cfs)$/s;
+const folderEnd = "/segments/.";
 
 export class EncryptedIo implements Io {
   readonly kind: IoKind;
@@ -41,6 +42,7 @@ export class EncryptedIo implements Io {
   }
 
   async open(path: string, options: OpenOptions): Promise<IoFile> {
+    if (path.endsWith(folderEnd)) return this.#unlocked(path.slice(0, -folderEnd.length)).openFolder(path, options);
     const [, drivePath, container] = encryptedPattern.exec(path) ?? [];
     if (drivePath === undefined) return this.#io.open(path, options);
     const drive = this.#unlocked(drivePath);

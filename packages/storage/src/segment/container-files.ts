@@ -1,5 +1,6 @@
 /**
- * The open containers of one drive. Invariant: a file is not closed while it is in use.
+ * The containers of one drive that the event loop has open, and their folder, in which drive
+ * threads open their own. Invariant: a file is not closed while it is in use.
  */
 import { CfsError, ChurnMap } from "@cfs/core";
 import { openPlain } from "../device/io.ts";
@@ -13,9 +14,10 @@ export interface ContainerFilesParts {
 }
 
 /** Open files that each drive may have, and the most that spare descriptors add to them. */
-const ownFilesMax = 64;
-const spareFilesMax = 4_032;
+const ownFilesMax = 48;
+const spareFilesMax = 4_048;
 
+/** Drive threads make this name too: native/crates/drive/src/container.rs. */
 export function containerName(number: number): string {
   return `c${String(number).padStart(8, "0")}.cfs`;
 }
@@ -41,6 +43,8 @@ export class ContainerFiles {
   readonly #users = new ChurnMap<number, number>();
   /** They have lost their names while in use. */
   readonly #removed = new Set<number>();
+  #folder: Promise<IoFile> | null = null;
+  #isClosed = false;
 
   constructor(parts: ContainerFilesParts, directory: string) {
     this.#parts = parts;
@@ -58,6 +62,17 @@ export class ContainerFiles {
   /** It can be closed at any time. */
   ifOpen(container: number): Promise<IoFile> | undefined {
     return this.#files.get(container);
+  }
+
+  /** It stays open until `close`. */
+  folder(): Promise<IoFile> {
+    if (this.#isClosed) return Promise.reject(new CfsError("BAD_HANDLE", `${this.directory} is closed`));
+    // With the dot, the folder may be a link.
+    this.#folder ??= this.#parts.io.open(`${this.directory}/.`, { ...openPlain, readOnly: true }).catch((reason: unknown) => {
+      this.#folder = null;
+      throw reason;
+    });
+    return this.#folder;
   }
 
   async use<T>(container: number, action: (file: IoFile) => Promise<T>): Promise<T> {
@@ -88,10 +103,6 @@ export class ContainerFiles {
     return opened;
   }
 
-  /**
-   * Reads by drive threads do not show in the order of use, so a busy container can be closed.
-   * Closing no more than the excess bounds that loss: one more opening for a whole round of others.
-   */
   evict(): void {
     const filesMax = ownFilesMax + Math.min(this.#parts.spareFiles(), spareFilesMax);
     for (const container of this.#files.keys()) {
@@ -106,9 +117,13 @@ export class ContainerFiles {
     else await this.#close(container);
   }
 
-  async #close(container: number): Promise<void> {
+  #close(container: number): Promise<void> {
     const file = this.#files.get(container);
     this.#files.delete(container);
+    return this.#closeFile(file);
+  }
+
+  async #closeFile(file: Promise<IoFile> | undefined): Promise<void> {
     try {
       if (file !== undefined) await this.#parts.io.close(await file);
     } catch (reason) {
@@ -118,6 +133,9 @@ export class ContainerFiles {
   }
 
   async close(): Promise<void> {
+    const folder = this.#folder ?? undefined;
+    [this.#folder, this.#isClosed] = [null, true];
+    await this.#closeFile(folder);
     for (const container of Array.from(this.#files.keys())) await this.#close(container);
   }
 }

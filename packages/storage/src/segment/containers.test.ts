@@ -210,7 +210,7 @@ test("drives share the spare descriptors, and writes and reads close only the ol
   io.allocate = () => Promise.resolve();
   const node = new NodeContainers(io, 12);
   const drive = await node.open("d", "/d");
-  const numbers = Array.from({ length: 80 }, (_, at) => at + 1);
+  const numbers = Array.from({ length: 64 }, (_, at) => at + 1);
   const closed = (): number[] => numbers.filter((number) => drive.openFile(number) === undefined);
   await drive.allocate(containerBytes);
   const closes = vi.spyOn(io, "close");

@@ -87,7 +87,7 @@ export class Containers {
    * after all.
    */
   onFull: (() => Promise<boolean>) | null = null;
-  /** How many more files this drive may keep open. Drive threads only read open containers. */
+  /** How many more files this drive may keep open. */
   spareFiles: () => number = () => 0;
   /** Without it, background work does not yield. */
   queue: DiskQueue | null = null;
@@ -430,9 +430,9 @@ export class Containers {
     }
   }
 
-  /** Opens a container. Its file can be closed at any time after `use`. */
-  withFile(container: number, use: (file: IoFile) => void): Promise<void> {
-    return this.#files.use(container, async (file) => use(file));
+  /** The folder of the containers, for drive threads. It is closed with the drive. */
+  folder(): Promise<IoFile> {
+    return this.#files.folder();
   }
 
   /** The file of a container that is open now. It can be closed at any time. */
