@@ -65,7 +65,7 @@ interface Written extends ValueUsage {
 interface NativeView {
   get(scratch: Uint8Array, keyBytes: number): number;
   isInMemory(key: Uint8Array): boolean;
-  load(keys: readonly Buffer[]): Promise<boolean>;
+  getMany(keys: Buffer): Promise<Buffer>;
   setOptions(options: string): Promise<void>;
   suggestCompaction(begin: Uint8Array, end: Uint8Array): Promise<void>;
   scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
@@ -199,9 +199,19 @@ export class Rocks {
     return this.#closed !== null || this.#view.isInMemory(bytesOf(key));
   }
 
-  /** A thread reads the keys into the caches. True: it has waited for the drive. */
-  load(keys: readonly string[]): Promise<boolean> {
-    return this.#run("read", () => this.#view.load(keys.map(bytesOf)));
+  /**
+   * A thread reads the keys by one MultiGet, at some moment during the call. Values share one
+   * buffer.
+   */
+  async getMany(keys: readonly string[]): Promise<{ values: (Uint8Array | null)[]; hasWaited: boolean }> {
+    const list = await this.#run("read", () => this.#view.getMany(encodeRocksWrites(keys.map((key) => ({ key, value: null })))));
+    let at = 0;
+    const values = keys.map(() => {
+      const valueBytes = list.readUInt32LE(at);
+      at += 4;
+      return valueBytes === deleted ? null : list.subarray(at, (at += valueBytes));
+    });
+    return { values, hasWaited: list[at] === 1 };
   }
 
   /** For those that RocksDB can change while it runs. */

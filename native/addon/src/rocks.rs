@@ -162,12 +162,17 @@ impl RocksView {
         Ok(self.view()?.database.is_in_memory(key))
     }
 
-    /// Reads the keys, so that the caches have them. Returns whether it has waited for a drive.
+    /// The values, and then one byte: whether it has waited for a drive.
     #[napi(catch_unwind)]
-    pub fn load(&self, keys: Vec<Buffer>) -> Result<AsyncTask<Job<bool>>> {
+    pub fn get_many(&self, keys: Buffer) -> Result<AsyncTask<Job<Buffer>>> {
         let view = self.view()?;
-        let work = move |keys: &[Buffer]| Ok(keys.iter().filter(|key| watched(|| view.get(key, |_| ())).1).count() > 0);
-        Ok(AsyncTask::new(Job { work: Some(Box::new(work)), inputs: keys }))
+        let work = move |inputs: &[Buffer]| {
+            let (list, has_waited) = watched(|| view.get_many(&inputs[0]));
+            let mut list = list?;
+            list.push(has_waited.into());
+            Ok(list.into())
+        };
+        Ok(AsyncTask::new(Job { work: Some(Box::new(work)), inputs: vec![keys] }))
     }
 
     #[napi(catch_unwind)]

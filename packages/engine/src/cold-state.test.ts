@@ -1,5 +1,5 @@
 /** Calls of mounts on a state that is not in memory. */
-import { rootInode } from "@cfs/core";
+import { inodeNumber, rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { listDerived, noAttributeChange, placeRange } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
@@ -10,9 +10,9 @@ import { EngineBed } from "./testing/engine-bed.ts";
 const change = { caller: root, time: { sec: 1, nsec: 0 } };
 const quickly = { interval: 2 };
 
-async function coldBed() {
+async function coldBed(recordScale = 0) {
   const store = new ColdKv();
-  const bed = await EngineBed.start({ driveCount: 1, state: { store, recordScale: () => 0 } });
+  const bed = await EngineBed.start({ driveCount: 1, state: { store, recordScale: () => recordScale } });
   const inos: InodeNumber[] = [];
   for (let count = 0; count < 8; count++) inos.push(await bed.create());
   for (const ino of inos) await bed.write({ ino, offsetBytes: 0, lengthBytes: 8192 });
@@ -55,6 +55,38 @@ test("no request and no command waits for the drive on the event loop", async ()
     expect([name, store.blocked, store.loads.splice(0).length > 0]).toEqual([name, [], true]);
   }
   expect(cold.bed.rejections).toEqual([]);
+});
+
+/** It has 208 files, and their inodes have left the cache of records. */
+async function coldDirectory() {
+  const cold = await coldBed(1 / 16);
+  for (let count = 0; count < 200; count++) await cold.bed.create();
+  await cold.cool();
+  const { state } = cold.bed.engine.shards.first;
+  for (let count = 0; count < 5000; count++) state.inode(inodeNumber(1_000_000 + count, 0));
+  state.inode(rootInode);
+  for (const list of [cold.store.asked.reads, cold.store.asked.scans, cold.store.blocked]) list.length = 0;
+  return cold;
+}
+
+test("a page takes one scan, and one read for each name", async () => {
+  await using cold = await coldDirectory();
+  const { entries } = await cold.client.fetchDirectory(rootInode, 0, 100, false);
+  const { reads, scans } = cold.store.asked;
+  const inodeReads = reads.filter((key) => /^s...I/s.test(key));
+  expect([entries.length, inodeReads.length, scans.filter((key) => /^s...D/s.test(key)).length]).toEqual([100, 100, 1]);
+});
+
+test("a page is listed again if its directory changes while its inodes are read", async () => {
+  await using cold = await coldDirectory();
+  const { bed, store, client } = cold;
+  let ino: InodeNumber | undefined;
+  store.drive = async () => {
+    store.drive = () => Promise.resolve();
+    ino = await bed.create();
+  };
+  const { entries } = await client.fetchDirectory(rootInode, 0, 1000, false);
+  expect([entries.length, entries.some((entry) => entry.ino === ino)]).toEqual([209, true]);
 });
 
 test("a call with cached records passes those that wait, and commands keep their order", async () => {

@@ -145,7 +145,7 @@ export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
 export type { MendItem } from "./operations/mend.ts";
 export { decodeDirent, decodeInode, encodeInode, readInode, readKind, writeInode, writeKind } from "./format/record-format.ts";
 export type * from "./state/records.ts";
-export { prefetchCommand, prefetchContent, prefetchEntry, prefetchInodes } from "./state/needed-records.ts";
+export { loadInodes, prefetchCommand, prefetchContent, prefetchEntry, prefetchInodes } from "./state/needed-records.ts";
 export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, regionBytes, runOf } from "./state/records.ts";
 export {
   listCandidates,

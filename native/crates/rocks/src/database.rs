@@ -11,7 +11,7 @@ use crate::value_files::{Pin, ValueFile, ValueFiles};
 use crate::value_format::{Pointer, Tag, ValueRule, account_key, rule_key};
 use crate::value_writer::{Tables, ValueUsage, ValueWriter};
 use std::borrow::Cow;
-use std::ffi::{CStr, CString};
+use std::ffi::{CStr, CString, c_char};
 use std::ptr::null_mut;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -33,8 +33,13 @@ impl Drop for Owned {
 pub(crate) fn checked<T>(call: impl FnOnce(ErrorOut) -> T) -> Result<T> {
     let mut error = null_mut();
     let result = call(&mut error);
+    take_error(error).map(|()| result)
+}
+
+/// It is null, or RocksDB has returned it.
+fn take_error(error: *mut c_char) -> Result<()> {
     if error.is_null() {
-        return Ok(result);
+        return Ok(());
     }
     let _text = Owned(error.cast(), rocksdb_free);
     // SAFETY: RocksDB has allocated a C string there.
@@ -284,6 +289,41 @@ impl View {
             Some(Err(_)) if self.snapshot.is_null() => Self::snapshot(Arc::clone(database)).get(key, take),
             found => found.transpose(),
         }
+    }
+
+    /// Reads the keys of a list of entries by one MultiGet. Returns only the fields of their
+    /// values. `DELETE` stands for a key that does not exist.
+    pub fn get_many(&self, mut entries: &[u8]) -> Result<Vec<u8>> {
+        let mut keys = Vec::new();
+        while !entries.is_empty() {
+            keys.push(take_entry(&mut entries).ok_or("Invalid argument: a list of keys ends inside an entry")?.0);
+        }
+        let (addresses, key_bytes): (Vec<_>, Vec<_>) = keys.iter().map(|key| (key.as_ptr(), key.len())).unzip();
+        let count = keys.len();
+        let (mut found, mut sizes, mut errors) = (vec![null_mut(); count], vec![0; count], vec![null_mut(); count]);
+        // A snapshot keeps the value files that the records point to.
+        let own = self.snapshot.is_null().then(|| Self::snapshot(Arc::clone(&self.database)));
+        let (database, options) = (&self.database, own.as_ref().unwrap_or(self).options.0);
+        // SAFETY: all lists have this length, and they and the keys outlive the call.
+        unsafe {
+            let (found, sizes, errors) = (found.as_mut_ptr(), sizes.as_mut_ptr(), errors.as_mut_ptr());
+            rocksdb_multi_get(database.handle.0, options, count, addresses.as_ptr(), key_bytes.as_ptr(), found, sizes, errors);
+        }
+        // All of them are freed, also after the first error.
+        let records: Vec<_> = found.into_iter().map(|record| Owned(record.cast(), rocksdb_free)).collect();
+        let outcomes: Vec<_> = errors.into_iter().map(take_error).collect();
+        outcomes.into_iter().collect::<Result<()>>()?;
+        let (mut list, mut last_file) = (Vec::new(), None);
+        for ((key, record), size) in keys.iter().zip(&records).zip(sizes) {
+            if record.0.is_null() {
+                list.extend_from_slice(&DELETE);
+            } else {
+                // SAFETY: RocksDB has allocated so many bytes there.
+                let record = unsafe { std::slice::from_raw_parts(record.0.cast(), size) };
+                push_field(&mut list, &database.value(key, record, &mut last_file)?);
+            }
+        }
+        Ok(list)
     }
 
     /// Prepares a scan of [begin, end). It shows the content of this moment, whenever it runs.

@@ -62,6 +62,16 @@ unsafe extern "C" {
     pub fn rocksdb_readoptions_set_snapshot(options: Handle, snapshot: Handle);
     pub fn rocksdb_readoptions_set_iterate_upper_bound(options: Handle, key: *const u8, key_bytes: usize);
     pub fn rocksdb_get_pinned(db: Handle, options: Handle, key: *const u8, key_bytes: usize, error: ErrorOut) -> Handle;
+    pub fn rocksdb_multi_get(
+        db: Handle,
+        options: Handle,
+        count: usize,
+        keys: *const *const u8,
+        key_bytes: *const usize,
+        values: *mut *mut u8,
+        value_bytes: *mut usize,
+        errors: ErrorOut,
+    );
     pub fn rocksdb_pinnableslice_value(slice: Handle, value_bytes: *mut usize) -> *const u8;
     pub fn rocksdb_pinnableslice_destroy(slice: Handle);
 

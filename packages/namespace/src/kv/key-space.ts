@@ -20,6 +20,12 @@ export class KeySpace implements SnapshotKv {
     return this.#kv.get(this.#prefix + key);
   }
 
+  getMany(keys: readonly KvKey[]): Promise<readonly (Uint8Array | null)[]> | null {
+    const reading = this.#kv.getMany?.(keys.map((key) => this.#prefix + key)) ?? null;
+    if (reading !== null) this.#kv.onRead?.(keys.length);
+    return reading;
+  }
+
   coldReads(): ColdReads | null {
     const cold = this.#kv.coldReads?.() ?? null;
     return cold && coldReadsBelow(cold, this.#prefix);

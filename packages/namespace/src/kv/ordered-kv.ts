@@ -43,6 +43,11 @@ export interface KvReader {
   get(key: KvKey): Uint8Array | null;
   /** Null while no `get` is likely to wait for a drive. prefetch.ts uses it. */
   coldReads?(): ColdReads | null;
+  /**
+   * The values of the keys, each as of some moment during the call. The event loop does not wait
+   * for them. Null: `get` is the better way now. It can fail where `get` does not.
+   */
+  getMany?(keys: readonly KvKey[]): Promise<readonly (Uint8Array | null)[]> | null;
   /** Up to `limit` entries in order; a state as of some moment during the call. */
   scan(range: KvRange): Promise<readonly KvEntry[]>;
 }

@@ -29,6 +29,22 @@ export function prefetchKeys(kv: Pick<KvReader, "coldReads">, keys: readonly KvK
   return cold === null || keys.length === 0 ? null : load(cold, keys);
 }
 
+/** A cache waits for the stored bytes of these keys. */
+export interface Fill {
+  readonly keys: readonly KvKey[];
+  /** It must be called once, with a value for each key or with none. */
+  end(values: readonly (Uint8Array | null)[]): void;
+}
+
+/** For keys that are known ahead. They need no rehearsal, and each is read once. */
+export function fillCache(kv: Pick<KvReader, "getMany">, fill: Fill | null): Promise<void> | null {
+  if (fill === null) return null;
+  const reading = kv.getMany?.(fill.keys) ?? null;
+  if (reading !== null) return reading.catch(() => []).then((values) => fill.end(values));
+  fill.end([]);
+  return null;
+}
+
 /** One prefetch after the other. Null when none has to wait. */
 export function inSteps(...steps: readonly (() => Promise<unknown> | null)[]): Promise<unknown> | null {
   for (const [at, step] of steps.entries()) {
@@ -50,6 +66,7 @@ export class Prefetcher {
         if (this.#rehearsal !== null) mustBeInMemory(this.#rehearsal, key);
         return store.get(key);
       },
+      getMany: (keys) => store.getMany?.(keys) ?? null,
       coldReads: () => store.coldReads?.() ?? null,
       scan: (range) => store.scan(range),
       write: (batch) => store.write(batch),

@@ -53,6 +53,7 @@ export class FrozenState {
         held.size === 0
           ? store.scan(range)
           : scanMerged({ kv: store, windows, dirtyBetween, isOnce: range.isOnce }, range.begin, range.end, range.limit),
+      getMany: (keys) => (held.size > 0 ? null : (store.getMany?.(keys) ?? null)),
       coldReads: () => store.coldReads?.() ?? null,
       write: (batch) => store.write(batch),
       flush: (options) => store.flush(options),

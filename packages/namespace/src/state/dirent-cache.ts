@@ -17,6 +17,8 @@ import type { Dirent } from "./records.ts";
 
 /** Directories made are counted in thousands; past this all of them are looked up again. */
 const wholeMax = 16_384;
+/** Directories share so many counters. It is a prime, because their numbers come in even steps. */
+const changeCounterCount = 61;
 
 type Entries = Map<Name, Dirent | null>;
 type Directories = Map<InodeNumber, Entries>;
@@ -43,6 +45,7 @@ export class DirentCache implements GenerationMember {
   #oldCount = 0;
   /** The dirty entries of the directory that was last listed, in key order, until one changes. */
   #sorted: { readonly parent: InodeNumber; readonly writes: readonly KvWrite[] } | null = null;
+  readonly #changeCounts: number[] = Array.from({ length: changeCounterCount }, () => 0);
 
   constructor(kv: Pick<OrderedKv, "get">, capacity: CacheCapacity) {
     this.#kv = kv;
@@ -76,6 +79,11 @@ export class DirentCache implements GenerationMember {
     return dirent;
   }
 
+  /** It rises with each change of an entry of this directory, and with some changes of others. */
+  changeCountOf(parent: InodeNumber): number {
+    return this.#changeCounts[parent % changeCounterCount] as number;
+  }
+
   /** A directory that is new, and so empty. */
   made(directory: InodeNumber): void {
     if (this.#whole.size === wholeMax) this.#whole.clear();
@@ -105,6 +113,7 @@ export class DirentCache implements GenerationMember {
     const before = entries.size;
     entries.set(name, dirent);
     this.#dirtyCount += entries.size - before;
+    this.#changeCounts[parent % changeCounterCount] = this.changeCountOf(parent) + 1;
     if (this.#sorted?.parent === parent) this.#sorted = null;
   }
 

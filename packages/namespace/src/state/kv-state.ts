@@ -52,7 +52,7 @@ import type { ScanParts } from "./kv-scan.ts";
 import { ScanWindows } from "./kv-scan.ts";
 import type { RecordCache } from "./record-cache.ts";
 import { kvStateDefaults, recordCaches } from "./record-caches.ts";
-import type { KvStateOptions, RecordCaches } from "./record-caches.ts";
+import type { KvStateOptions, ListedCaches, RecordCaches } from "./record-caches.ts";
 import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 import type { ContentState, RegionSearch, State } from "./state.ts";
 import { NotCached } from "./state.ts";
@@ -97,6 +97,7 @@ export class KvState implements State, ContentState {
   readonly ledger: LedgerState;
   readonly loggedParcels: LoggedParcels;
   readonly tierTasks: TierTasks;
+  readonly listed: ListedCaches;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
@@ -110,7 +111,7 @@ export class KvState implements State, ContentState {
     this.prefetcher = new Prefetcher(store);
     this.frozen = new FrozenState({ store: this.prefetcher.kv, windows: this.windows, drain: () => this.#drain() });
     const kv = (this.#kv = this.frozen.kv);
-    const records = (this.#records = recordCaches(kv, max));
+    const records = (this.listed = this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.figures = new FigureState({ kv, state: this });
     this.ledger = new LedgerState({ kv, windows: this.windows }, max.others);

@@ -5,7 +5,7 @@
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
 import type { BackReference } from "../dedupe/dedupe-records.ts";
-import { inSteps } from "../kv/prefetch.ts";
+import { fillCache, inSteps } from "../kv/prefetch.ts";
 import { dropAtOnceRegionsMax } from "../operations/remove-node.ts";
 import { refersBack } from "../references/reference-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
@@ -57,6 +57,24 @@ export function prefetchInodes(stateOf: StateOf, inos: readonly InodeNumber[], n
       if (inode?.xattrNames.includes(xattrName) === true) view.xattr(ino, xattrName);
     });
   return together(Array.from(Map.groupBy(inos, stateOf), ([state, own]) => state?.prefetch(own, read) ?? null));
+}
+
+/**
+ * As `prefetchInodes`, for the many inodes of a listing. Their keys are known, so each shard reads
+ * them by one call, also in a state that is not cold. Only versions and xattrs are rehearsed.
+ */
+export function loadInodes(stateOf: StateOf, inos: readonly InodeNumber[], need: Need): Loading {
+  const load = ({ listed: { inodes, inlines }, frozen: { kv } }: KvState, own: readonly InodeNumber[]): Loading => {
+    const hasInline = (ino: InodeNumber): boolean => (inodes.cached(ino)?.inlineBytes ?? 0) > 0;
+    return inSteps(
+      () => fillCache(kv, inodes.beginFill(own)),
+      () => (need.withInline === true ? fillCache(kv, inlines.beginFill(own.filter(hasInline))) : null),
+    );
+  };
+  return inSteps(
+    () => together(Array.from(Map.groupBy(inos, stateOf), ([state, own]) => state && load(state, own))),
+    () => (need.cut === undefined && need.xattrName === undefined ? null : prefetchInodes(stateOf, inos, need)),
+  );
 }
 
 /** The directory, the entry and its inode. */

@@ -3,7 +3,9 @@
  *
  * Invariant: a dirty record is never evicted; a clean one equals what the store holds. `null` means known not to exist.
  */
+import { CfsError } from "@cfs/core";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import type { Fill } from "../kv/prefetch.ts";
 import { generationsOf } from "./generations.ts";
 import type { CacheCapacity, GenerationMember, Generations } from "./generations.ts";
 
@@ -29,6 +31,8 @@ export class RecordCache<K, V> implements GenerationMember {
   #dirty: Map<K, V | null> | null = null;
   #young: Map<K, V | null> | null = null;
   #old: Map<K, V | null> | null = null;
+  /** For each fill under way, the keys that nobody has set since it began. */
+  #fills: Set<Set<K>> | null = null;
   readonly emptiness: Emptiness = { setCount: 0, emptyAt: -1 };
 
   constructor(kv: Pick<OrderedKv, "get">, kind: RecordKind<K, V>, capacity: CacheCapacity) {
@@ -46,17 +50,49 @@ export class RecordCache<K, V> implements GenerationMember {
   }
 
   get(key: K): V | null {
+    let value = this.cached(key);
+    if (value !== undefined) return value;
+    const bytes = this.#kv.get(this.#kind.keyOf(key));
+    value = bytes === null ? null : this.#kind.decode(bytes);
+    this.#keep(key, value);
+    return value;
+  }
+
+  /** As `get`, but undefined where the store would be asked. */
+  cached(key: K): V | null | undefined {
     let value = this.#dirty?.get(key);
     if (value !== undefined) return value;
     value = this.#young?.get(key);
     if (value !== undefined) return value;
     value = this.#old?.get(key);
-    if (value === undefined) {
-      const bytes = this.#kv.get(this.#kind.keyOf(key));
-      value = bytes === null ? null : this.#kind.decode(bytes);
-    }
-    this.#keep(key, value);
+    if (value !== undefined) this.#keep(key, value);
     return value;
+  }
+
+  /** For those of the records that the cache lacks. Null: it has all. */
+  beginFill(keys: readonly K[]): Fill | null {
+    const missing = keys.filter((key) => this.cached(key) === undefined);
+    if (missing.length === 0) return null;
+    // A record that is set meanwhile can be written and evicted before its older bytes come.
+    const unchanged = new Set(missing);
+    (this.#fills ??= new Set()).add(unchanged);
+    return { keys: missing.map(this.#kind.keyOf), end: (values) => this.#endFill(missing, unchanged, values) };
+  }
+
+  #endFill(keys: readonly K[], unchanged: Set<K>, values: readonly (Uint8Array | null)[]): void {
+    this.#fills?.delete(unchanged);
+    if (this.#fills?.size === 0) this.#fills = null;
+    values.forEach((bytes, at) => {
+      const key = keys[at] as K;
+      // Whoever has read it meanwhile may hold that object.
+      if (!unchanged.has(key) || this.cached(key) !== undefined) return;
+      try {
+        this.#keep(key, bytes === null ? null : this.#kind.decode(bytes));
+      } catch (reason) {
+        // `get` reports a damaged record.
+        if (!(reason instanceof CfsError)) throw reason;
+      }
+    });
   }
 
   /** As `get`, but the cache stays as it is. */
@@ -84,6 +120,7 @@ export class RecordCache<K, V> implements GenerationMember {
   set(key: K, value: V | null): void {
     (this.#dirty ??= new Map()).set(key, value);
     this.emptiness.setCount++;
+    if (this.#fills !== null) for (const unchanged of this.#fills) unchanged.delete(key);
   }
 
   /** Appends all dirty records to `batch`; they are clean afterwards, so the batch must be written before the next read. */

@@ -74,6 +74,13 @@ export type RecordCaches = {
   readonly bitmaps: RecordCache<KvKey, Uint8Array>;
 };
 
+/** What a listing uses of them. It changes no record. */
+export interface ListedCaches {
+  readonly inodes: Pick<RecordCaches["inodes"], "cached" | "beginFill">;
+  readonly inlines: Pick<RecordCaches["inlines"], "beginFill">;
+  readonly dirents: Pick<DirentCache, "changeCountOf">;
+}
+
 /** The capacity of a cache for one record: it never fills a generation, so the record stays. */
 const loneCapacity = 4;
 

@@ -34,10 +34,13 @@ export async function listDirectory(state: KvState, parent: InodeNumber, cookie:
   const hash = hashAfterCookie(cookie);
   if (hash > nameHashMax) return [];
   const parts = state.direntScanParts(parent);
-  const entries = await scanMerged(parts, keys.direntKeyFrom(parent, hash), keys.direntKeyEnd(parent), limit);
-  const last = entries.at(-1);
-  if (entries.length === limit && last !== undefined) {
-    const end = keys.direntKeyFrom(parent, keys.parseDirentKey(last.key).hash + 1);
+  // One more shows whether the last hash goes on. That is rare, so most pages take one scan.
+  const askedCount = Math.min(limit + 1, listLimitMax);
+  const entries = await scanMerged(parts, keys.direntKeyFrom(parent, hash), keys.direntKeyEnd(parent), askedCount);
+  const [lastWanted, last] = [entries[limit - 1], entries[askedCount - 1]];
+  if (lastWanted !== undefined && last !== undefined) {
+    const end = keys.direntKeyFrom(parent, keys.parseDirentKey(lastWanted.key).hash + 1);
+    if (last.key >= end) return entries.slice(0, limit).map(namedDirent);
     for (let at = keys.keyAfter(last.key); ;) {
       const more = await scanMerged(parts, at, end, limit);
       entries.push(...more);

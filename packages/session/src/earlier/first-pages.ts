@@ -16,7 +16,7 @@ export interface FirstPagesParts {
   readonly stateOf: (parent: InodeNumber) => KvState | null;
   readonly withInodes: (page: readonly NamedDirent[]) => ListedInode[];
   /** Null when the inodes of the page are in memory. */
-  readonly load: (parent: InodeNumber, page: readonly NamedDirent[]) => Promise<unknown> | null;
+  readonly load: (page: readonly NamedDirent[]) => Promise<unknown> | null;
 }
 
 /** With the leases, a reply still fits the head of a frame. */
@@ -30,14 +30,14 @@ export async function firstPagesOf({ stateOf, withInodes, load }: FirstPagesPart
     if (state === null || entryCount > entriesLeft) return [];
     entriesLeft -= entryCount;
     // One more shows that the page is the last.
-    return [{ parent, state, limit: entryCount + 1 }];
+    return [{ parent, state, limit: entryCount + 1, changeCount: state.listed.dirents.changeCountOf(parent) }];
   });
   const list = () => Promise.all(wanted.map(async (one) => ({ ...one, page: await listDirectory(one.state, one.parent, 0, one.limit) })));
   let listed = await list();
-  const loading = listed.flatMap(({ parent, page }) => load(parent, page) ?? []);
+  const loading = listed.flatMap(({ page }) => load(page) ?? []);
   if (loading.length > 0) {
     await Promise.all(loading);
-    listed = await list();
+    if (wanted.some(({ parent, state, changeCount }) => state.listed.dirents.changeCountOf(parent) !== changeCount)) listed = await list();
   }
   const pages = new Map<InodeNumber, Uint8Array>();
   let bytesLeft = replyBytesMax;

@@ -4,7 +4,7 @@
  */
 import { namedBlockBytes } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { homeShardOf, prefetchCommand, prefetchContent, prefetchEntry, prefetchInodes } from "@cfs/namespace";
+import { homeShardOf, loadInodes, prefetchCommand, prefetchContent, prefetchEntry, prefetchInodes } from "@cfs/namespace";
 import type { ClientCommand, KvState } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLogs } from "./ports.ts";
@@ -26,16 +26,12 @@ export function loadForCommand(shards: Logs, command: ClientCommand): Loading {
   return list[homeShardOf(command, list.length)]?.state.prefetcher.isCold === true ? prefetchCommand(statesOf(shards), command) : null;
 }
 
-/** The inodes of a page of this directory. */
-export function loadForPage(
-  shards: Logs,
-  parent: InodeNumber,
-  page: readonly { readonly ino: InodeNumber }[],
-  need: Parameters<typeof prefetchInodes>[2],
-): Loading {
-  if (!isColdAt(shards, parent)) return null;
+export type PageNeed = Parameters<typeof loadInodes>[2];
+
+/** The inodes of a page of a directory. It can wait in a warm state too. */
+export function loadForPage(shards: Logs, page: readonly { readonly ino: InodeNumber }[], need: PageNeed): Loading {
   const inos = page.map(({ ino }) => ino);
-  return prefetchInodes(statesOf(shards), inos, need);
+  return loadInodes(statesOf(shards), inos, need);
 }
 
 /** Only for requests that change nothing, because later messages pass one that waits. */

@@ -11,10 +11,11 @@ import { encodeDirectoryReply } from "../format/reply-format.ts";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import { loadForPage } from "./cold-records.ts";
+import { withLoadedPage } from "./loaded-page.ts";
 import type { NameAnswersParts } from "./name-answers.ts";
 import { later, mustBeAwaited } from "./replies.ts";
 import type { Asker, Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
-import { findLog, logOf } from "./shard-logs.ts";
+import { findLog } from "./shard-logs.ts";
 
 /** A page of the longest names with inline data stays below 1 MiB. */
 const pageEntriesWithInline = 192;
@@ -34,19 +35,17 @@ export class DirectoryPages {
   }
 
   /** The session must have a lease on the directory. `leases` are the new ones. */
-  async page(request: Request & { kind: "directory" }, clientId: ClientId, leases: Leases, wait: Wait): Promise<ReplyBody> {
+  page(request: Request & { kind: "directory" }, clientId: ClientId, leases: Leases, wait: Wait): Promise<ReplyBody> {
     const { parent, cookie, limit, withInline } = request;
-    const log = logOf(this.#parts.shards, parent);
     const count = Math.min(limit, this.entriesMax(withInline));
-    let page = await listDirectory(log.state, parent, cookie, count);
-    const loading = loadForPage(this.#parts.shards, parent, page, request);
-    for (let ready = loading ?? log.whenUnlocked(parent); ready !== null; ready = log.whenUnlocked(parent)) {
-      await ready;
-      page = await listDirectory(log.state, parent, cookie, count);
-    }
-    const granted = [...leases];
-    const entries = this.#entries(page, withInline, { clientId, granted, wait });
-    return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
+    const list = async (state: KvState): Promise<{ entries: NamedDirent[] }> => ({
+      entries: await listDirectory(state, parent, cookie, count),
+    });
+    return withLoadedPage(this.#parts.shards, request, list, (page) => {
+      const granted = [...leases];
+      const entries = this.#entries(page.entries, withInline, { clientId, granted, wait });
+      return { errno: 0, body: encodeDirectoryReply(entries, page.entries.length < count, withInline), leases: granted };
+    });
   }
 
   firstPages(parents: readonly InodeNumber[], clientId: ClientId, send: SendReply, wait: Wait): null {
@@ -56,7 +55,7 @@ export class DirectoryPages {
       return log !== null && this.#parts.sharing.mayRead(clientId, parent) && log.whenUnlocked(parent) === null ? log.state : null;
     };
     const withInodes = (page: readonly NamedDirent[]): ListedInode[] => this.#entries(page, false, { clientId, granted, wait });
-    const pages = firstPagesOf({ stateOf, withInodes, load: (parent, page) => loadForPage(this.#parts.shards, parent, page, {}) }, parents);
+    const pages = firstPagesOf({ stateOf, withInodes, load: (page) => loadForPage(this.#parts.shards, page, {}) }, parents);
     const reply = pages.then((body) => ({ errno: 0, body, leases: granted }));
     later(reply, send, granted);
     return null;

@@ -11,7 +11,7 @@ import { SortedNames } from "@cfs/namespace";
 import type { SortedDirents } from "@cfs/namespace";
 import { encodeSortedReply } from "../format/sorted-format.ts";
 import type { SortedInode, SortedRequest } from "../format/sorted-format.ts";
-import { loadForPage } from "./cold-records.ts";
+import { withLoadedPage } from "./loaded-page.ts";
 import type { ShardLog, ShardLogs } from "./ports.ts";
 import { findLog, isInTree, logOf } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
@@ -42,15 +42,14 @@ export class SortedPages {
   }
 
   /** The session has a lease on the directory. */
-  async answer(request: SortedRequest, clientId: ClientId): Promise<Uint8Array> {
+  answer(request: SortedRequest, clientId: ClientId): Promise<Uint8Array> {
     const { parent, from, limit } = request;
-    const log = logOf(this.#parts.shards, parent);
-    for (let isFirst = true; ; isFirst = false) {
-      const { entries, isEnd } = await this.#names.page(log.state, parent, from, limit);
-      const ready = (isFirst ? loadForPage(this.#parts.shards, parent, entries, request) : null) ?? log.whenUnlocked(parent);
-      if (ready === null) return encodeSortedReply({ entries: entries.map((entry) => this.#shown(entry, request, clientId)), isEnd });
-      await ready;
-    }
+    return withLoadedPage(
+      this.#parts.shards,
+      request,
+      (state) => this.#names.page(state, parent, from, limit),
+      ({ entries, isEnd }) => encodeSortedReply({ entries: entries.map((entry) => this.#shown(entry, request, clientId)), isEnd }),
+    );
   }
 
   #shown({ name, kind, ino }: SortedDirents["entries"][number], { xattrName, within }: SortedRequest, id: ClientId): SortedInode {

@@ -74,7 +74,7 @@ export async function answerInView(
         only === null
           ? await listDirectoryAt(state, cut, parent, cookie, Math.min(limit, pageEntries))
           : { entries: only.cookie > cookie ? [only] : [], isEnd: true };
-      const loading = loadForPage(parts.shards, parent, entries, { cut, withInline });
+      const loading = loadForPage(parts.shards, entries, { cut, withInline });
       if (loading !== null) await loading;
       const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
       return encodeDirectoryReply(listed, isEnd, withInline);

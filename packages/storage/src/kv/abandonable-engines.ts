@@ -79,7 +79,7 @@ export class AbandonableEngines implements EngineMaker {
       directory,
       get: (key) => engine.get(key),
       isInMemory: (key) => engine.isInMemory(key),
-      load: (keys) => this.#waits.run(directory, () => engine.load(keys)),
+      getMany: (keys) => this.#waits.run(directory, () => engine.getMany(keys)),
       marker: () => engine.marker(),
       scan: (...range) => this.#waits.run(directory, () => engine.scan(...range)),
       page: (request) => this.#waits.run(directory, () => engine.page(request)),

@@ -7,7 +7,7 @@ import { StateMemory } from "./state-memory.ts";
 /** What a member's directory is opened as; RocksEngine unless a test says otherwise. */
 export type Engine = Pick<
   RocksEngine,
-  "directory" | "get" | "isInMemory" | "load" | "write" | "marker" | "scan" | "page" | "snapshot" | "close"
+  "directory" | "get" | "isInMemory" | "getMany" | "write" | "marker" | "scan" | "page" | "snapshot" | "close"
 >;
 
 export interface EngineMaker {

@@ -59,6 +59,27 @@ beforeEach(async () => {
 });
 afterAll(() => rm(root, { recursive: true, force: true }));
 
+test("many keys at once have the stored values and the pending ones", async () => {
+  await using kv = await openOn("a");
+  const now = new Map([...expected, ["key 10001", "new"], ["key 10002", null], ["empty", ""], ["none", null]]);
+  kv.write([{ key: "empty", value: Buffer.alloc(0) }]);
+  await kv.flush({ sync: true });
+  kv.write([
+    { key: "key 10001", value: Buffer.from("new") },
+    { key: "key 10002", value: null },
+  ]);
+  const values = await kv.getMany([...now.keys()].toReversed());
+  expect(values?.map((value) => value?.toString() ?? null)).toEqual([...now.values()].toReversed());
+  expect(kv.getMany(["key 10003"])).toBeNull();
+});
+
+test("many keys at once fail at a damaged block, and single reads then ask the next copy", async () => {
+  await flip("a", /\.sst$/, 0.1);
+  await using kv = await openOn("a", "b");
+  await expect(kv.getMany([...expected.keys()])).rejects.toMatchObject({ code: "CORRUPT" });
+  expect([wrongKeys(kv), failed]).toEqual([[], []]);
+});
+
 const cases = [/\.sst$/, /\.log$/, /^MANIFEST/, /^CURRENT/].flatMap((files) => [0.1, 0.6, 0.9].map((share) => ({ files, share })));
 
 test.each(cases)("two copies with a flipped bit in $files at $share are replaced", async ({ files, share }) => {

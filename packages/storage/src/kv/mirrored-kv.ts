@@ -30,6 +30,7 @@ import type { RefillParts } from "./refill.ts";
 import { noCopy, StateSnapshot } from "./state-snapshot.ts";
 import type { SnapshotCopy } from "./state-snapshot.ts";
 import { hasSpace } from "./state-space.ts";
+import { coldReadsOf, getMany } from "./thread-reads.ts";
 import { writeWhenSpace, type WriteWhenSpaceParts } from "./write-when-space.ts";
 
 /** Keys that one batch deletes of a range; flushes wait for it. */
@@ -147,8 +148,12 @@ export class MirroredKv implements SnapshotKv {
 
   coldReads(): ColdReads | null {
     const engine = this.#options.memory.isCold ? this.#complete()[0]?.engine : undefined;
-    if (engine === undefined) return null;
-    return { isInMemory: (key) => this.#pending.get(key) !== undefined || engine.isInMemory(key), load: (keys) => engine.load(keys) };
+    return engine === undefined ? null : coldReadsOf(this.#pending, engine);
+  }
+
+  getMany(keys: readonly KvKey[]): Promise<(Uint8Array | null)[]> | null {
+    const engine = this.#complete()[0]?.engine;
+    return engine === undefined ? null : getMany(this.#pending, engine, keys, this.#options.memory.isCold);
   }
 
   #stored(key: KvKey): Uint8Array | null {

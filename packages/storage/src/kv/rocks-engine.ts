@@ -68,6 +68,8 @@ const loadThreadsMax = 16;
 /** One caller leaves half of them to others, and gives each back after a few keys. */
 const loadThreadsPerCall = 8;
 const keysPerLoadMax = 16;
+/** While the page cache answers, more threads gain nothing. */
+const keysPerWarmLoad = 256;
 
 interface Opened extends Pick<RocksTunerParts, "shapeFor"> {
   readonly db: Rocks;
@@ -187,13 +189,20 @@ export class RocksEngine {
     return this.#db.isInMemory(key);
   }
 
-  /** Brings the keys into memory. Neighbours go to one thread, because they share blocks. */
-  load(keys: readonly KvKey[]): Promise<void> {
-    const slices = slicesOf(keys.toSorted(), Math.min(keysPerLoadMax, Math.ceil(keys.length / loadThreadsPerCall)));
-    return inParallel(slices, Math.min(keys.length, loadThreadsPerCall), async (slice) => {
-      this.#memory.noteCaller();
-      if (await this.#loadThreads.run(1, () => this.#db.load(slice))) this.#memory.noteThreadWait();
+  /** As `get`, but by threads. Neighbours go to one thread, because they share blocks. */
+  async getMany(keys: readonly KvKey[]): Promise<(Uint8Array | null)[]> {
+    if (keys.length === 0) return [];
+    const found = keys.map((): Uint8Array | null => null);
+    const sorted = keys.map((key, at) => ({ key, at })).toSorted((one, other) => (one.key < other.key ? -1 : 1));
+    const sliceCount = this.#memory.isCold ? Math.min(keysPerLoadMax, Math.ceil(keys.length / loadThreadsPerCall)) : keysPerWarmLoad;
+    const slices = slicesOf(sorted, sliceCount);
+    await inParallel(slices, Math.min(Math.ceil(keys.length / sliceCount), loadThreadsPerCall), async (slice) => {
+      this.#memory.noteRead(this.#cache);
+      const { values, hasWaited } = await this.#loadThreads.run(1, () => this.#db.getMany(slice.map(({ key }) => key)));
+      if (hasWaited) this.#memory.noteThreadWait();
+      slice.forEach(({ at }, index) => (found[at] = values[index] ?? null));
     });
+    return found;
   }
 
   /** Null when there is none. CORRUPT when a block that could hold the key is damaged. */

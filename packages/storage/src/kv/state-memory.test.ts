@@ -58,7 +58,12 @@ test("the cache follows the state up to the budget, and a state is cold for a wh
   expect(memory.isCold).toBe(false);
   for (let count = 0; count < 3; count++) memory.noteLoopWait(8);
   expect(memory.isCold).toBe(true);
+  nowMs += 20_000;
+  memory.noteThreadWait();
+  nowMs += 20_000;
+  expect(memory.isCold).toBe(true);
   nowMs += 60_000;
+  memory.noteThreadWait();
   expect(memory.isCold).toBe(false);
 });
 
@@ -69,9 +74,9 @@ test("a load brings keys into the cache, and all copies together stay within it"
     const engine = await open(await newDirectory(), memory);
     await engine.write(encodeBatch(keys.map((key) => ({ key, value }))), marker);
     expect(engine.isInMemory(keys[2000])).toBe(false);
-    await engine.load([keys[2000]]);
+    await engine.getMany([keys[2000]]);
     expect(engine.isInMemory(keys[2000])).toBe(true);
-    await engine.load(keys);
+    await engine.getMany(keys);
   }
   expect(memory.cacheUsedBytes).toBeGreaterThan(mib / 4);
   expect(memory.cacheUsedBytes).toBeLessThanOrEqual(mib);

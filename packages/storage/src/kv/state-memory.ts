@@ -120,9 +120,10 @@ export class StateMemory {
     if (this.#recent.waitedMs >= waitedMsPerSecondMax) this.#coldUntilMs = nowMs + coldMs;
   }
 
+  /** It keeps a state cold. Only waits of the event loop make it so. */
   noteThreadWait(): void {
     this.waitCounts.thread++;
-    if (this.#clock !== null) this.#coldUntilMs = this.#clock.monotonicMs() + coldMs;
+    if (this.#clock !== null && this.isCold) this.#coldUntilMs = this.#clock.monotonicMs() + coldMs;
   }
 
   /** While it is false, the page cache answers, and that is quicker than the way to a thread. */

@@ -212,3 +212,16 @@ test("random writes, scans and restarts beside the collection agree with a map",
   await write([["I", randomBytes(mebibyte)]]);
   expect(pathsOf(".values")).toEqual([]);
 });
+
+test("many keys at once get their values from the value files, also during a collection", async () => {
+  await fill(24);
+  const kept = [...expected].filter((_, at) => (at + 1) % 16 === 0);
+  let isCollecting = true;
+  const collected = keepEach(16).finally(() => (isCollecting = false));
+  for (let isLast = false; !isLast;) {
+    isLast = !isCollecting;
+    const values = await engine.getMany(kept.map(([key]) => key));
+    expect(kept.filter(([, value], at) => !value.equals(values[at] ?? Buffer.alloc(0))).length).toBe(0);
+  }
+  await collected;
+});

@@ -101,6 +101,13 @@ class LifeKv implements SnapshotKv {
     return this.#memory.get(key);
   }
 
+  /** The values are as old as they may be. */
+  getMany(keys: readonly KvKey[]): Promise<(Uint8Array | null)[]> | null {
+    if (this.#host.cold === null) return null;
+    const values = keys.map((key) => this.#memory.get(key));
+    return this.#host.cold.load(keys).then(() => values);
+  }
+
   coldReads(): ColdReads | null {
     return this.#host.cold;
   }
