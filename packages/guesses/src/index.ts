@@ -2,6 +2,7 @@
 export { DirectoryShares } from "./directory-shares.ts";
 export { FileShares } from "./file-shares.ts";
 export { IdleLeases } from "./idle-leases.ts";
+export { PlanDemand } from "./plan-demand.ts";
 export { DirectoryPrefetch } from "./prefetch.ts";
 export type { PrefetchParts } from "./prefetch.ts";
 export { pauseMs } from "./runs.ts";

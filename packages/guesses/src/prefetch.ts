@@ -1,8 +1,10 @@
 /**
  * After a run of misses in one directory, a mount fetches all its entries, page by page. The pages
- * have the content of small files if that was missed. No call waits for a page.
+ * have the content of small files if that was missed. A missing read plan is a miss too
+ * (plan-demand.ts). No call waits for a page.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
+import { planPauseMs } from "./plan-demand.ts";
 import { Runs } from "./runs.ts";
 import { guesses } from "./switch.ts";
 
@@ -36,6 +38,9 @@ export class DirectoryPrefetch {
   readonly #parts: PrefetchParts;
   readonly #ofRecords: Runs<Run> = new Runs(newRun);
   readonly #ofContent: Runs<Run> = new Runs(newRun);
+  readonly #ofPlans: Runs<Run> = new Runs(newRun, planPauseMs);
+  /** The directories that are being fetched. */
+  readonly #fetched: Set<InodeNumber> = new Set();
   readonly #fetches: Set<Promise<void>> = new Set();
   #isClosed = false;
 
@@ -49,18 +54,29 @@ export class DirectoryPrefetch {
   }
 
   missed(directory: InodeNumber, withInline: boolean): void {
+    this.#missed(withInline ? this.#ofContent : this.#ofRecords, directory, withInline);
+  }
+
+  /** The pages that are on their way may bring the plan. */
+  missedPlan(directory: InodeNumber): void {
+    if (!this.#fetched.has(directory)) this.#missed(this.#ofPlans, directory, false);
+  }
+
+  #missed(runs: Runs<Run>, directory: InodeNumber, withInline: boolean): void {
     const { clock, entryCountOf, roomFor } = this.#parts;
     const entryCount = entryCountOf(directory);
     if (!guesses.areOn || this.#isClosed || entryCount === undefined) return;
     const room = roomFor(entryCount, withInline);
     // A job that reads thousands of directories in random order comes back to each one seldom.
-    const run = (withInline ? this.#ofContent : this.#ofRecords).note(directory, clock.monotonicMs(), room === "free");
+    const run = runs.note(directory, clock.monotonicMs(), room === "free" && runs !== this.#ofPlans);
     if (run.isFetching) return;
     const dueCount = 2 * run.answeredCount + missesMin + Math.floor(entryCount / entriesPerMiss);
     if (++run.missCount < dueCount || room === "none") return;
     [run.isFetching, run.answeredCount] = [true, run.missCount];
+    this.#fetched.add(directory);
     const fetching = this.#fetch(directory, run, withInline).finally(() => {
       run.isFetching = false;
+      this.#fetched.delete(directory);
       this.#fetches.delete(fetching);
     });
     this.#fetches.add(fetching);

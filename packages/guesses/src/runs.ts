@@ -9,15 +9,17 @@ export const rememberedMax = 8_192;
 export class Runs<Run> {
   readonly #runs: RecentMap<number, { readonly run: Run; lastMs: number }> = new RecentMap(rememberedMax);
   readonly #begin: () => Run;
+  readonly #pauseMs: number;
 
-  constructor(begin: () => Run) {
+  constructor(begin: () => Run, ownPauseMs: number = pauseMs) {
     this.#begin = begin;
+    this.#pauseMs = ownPauseMs;
   }
 
   /** Notes an event, and returns its run. With `ignoresPause`, the last run goes on. */
   note(key: number, nowMs: number, ignoresPause = false): Run {
     const last = this.#runs.get(key);
-    if (last === undefined || (nowMs - last.lastMs > pauseMs && !ignoresPause))
+    if (last === undefined || (nowMs - last.lastMs > this.#pauseMs && !ignoresPause))
       return this.#runs.set(key, { run: this.#begin(), lastMs: nowMs }).run;
     last.lastMs = nowMs;
     return last.run;
@@ -26,7 +28,7 @@ export class Runs<Run> {
   /** The run that goes on, without an event. */
   current(key: number, nowMs: number): Run | undefined {
     const last = this.#runs.get(key);
-    return last !== undefined && nowMs - last.lastMs <= pauseMs ? last.run : undefined;
+    return last !== undefined && nowMs - last.lastMs <= this.#pauseMs ? last.run : undefined;
   }
 
   end(key: number): void {

@@ -13,7 +13,16 @@ export {
   encodePushedName,
 } from "./format/blocks-format.ts";
 export type { BlocksRequest, PushedName } from "./format/blocks-format.ts";
-export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, PlanStride, StoredPiece } from "./format/plan-format.ts";
+export type {
+  OpenBlocks,
+  PackedPiece,
+  PlannedFile,
+  PlannedPlace,
+  PlannedSegment,
+  PlanPiece,
+  PlanStride,
+  StoredPiece,
+} from "./format/plan-format.ts";
 export { groupThresholds } from "./writes/write-group.ts";
 export type { GroupThresholds } from "./writes/write-group.ts";
 export { allottedBytesMax, streamBytesMax } from "./format/allotment-format.ts";

@@ -4,6 +4,8 @@ export type { CachedVfsParts } from "./cached-vfs-parts.ts";
 export { cacheBudgetDefaults } from "./cache/partial-state.ts";
 export { namesIn } from "./cache/names-in.ts";
 export type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
+export { getsPlan, plannedFileBytesMax } from "./ports/file-plan.ts";
+export type { FilePlan, FilePlans } from "./ports/file-plan.ts";
 export type {
   Claim,
   DataReader,

@@ -9,30 +9,33 @@
 import { CfsError } from "@cfs/core";
 import type { FuseReads } from "@cfs/native";
 import type { PlannedSegment, PlanPiece, PlanStride, StoredPiece } from "@cfs/session";
+import { KeptPlan } from "@cfs/session/client";
 import type { SessionClient, ViewQueries } from "@cfs/session/client";
 import { cutViews, FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
-import type { DataReader, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
+import type { DataReader, FilePlan, FilePlans, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
 import { untilInterrupted } from "../until-interrupted.ts";
 import type { BlockLinksParts } from "./block-links.ts";
 import { nativeReadBytesMax, NativeReads } from "./native-reads.ts";
 import { NodeFragments } from "./node-fragments.ts";
-import { PlanCache, windowBytes } from "./plan-cache.ts";
+import { costBytesMin, PlanCache, windowBytes } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
 import { piecesOf, readPieces } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
 import { ReadAhead, readAheadBytesMax } from "./read-ahead.ts";
-import { SmallReads } from "./small-reads.ts";
 import { StrideAhead } from "./stride-ahead.ts";
 import type { FetchedSpans, Span } from "./stride-ahead.ts";
 
-type Server = Pick<ViewQueries, "read" | "fetchPlan">;
+type Server = Pick<ViewQueries, "read" | "fetchPlan" | "fetchInode">;
+
+/** Below this, a request for a plan costs as much as the bytes. */
+const askedBytesMin = 32 << 10;
 
 export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Server &
     Pick<
       SessionClient,
-      "clusterId" | "hasOthers" | "sharesWork" | "plansViews" | "backlog" | "shortestTripMs" | "leaseLeftMs" | "welcomeCount"
+      "clusterId" | "hasOthers" | "sharesWork" | "plansViews" | "backlog" | "carriesPlans" | "leaseLeftMs" | "welcomeCount"
     > & {
       viewAt(cut: number): Server;
     };
@@ -49,7 +52,6 @@ export class DirectReads implements DataReader {
   readonly #reading: PlannedReadParts;
   readonly #ahead: ReadAhead;
   readonly #strides: StrideAhead;
-  readonly #small: SmallReads;
   readonly #pace: ReadPace;
   #native: NativeReads | null = null;
   #welcomeCount = 0;
@@ -65,7 +67,6 @@ export class DirectReads implements DataReader {
     this.#parts = parts;
     this.#source = new NodeFragments(parts, remote.clusterId, () => (remote.hasOthers ? undefined : parts.singleAddress));
     this.#plans = new PlanCache({ clock, fetchPlan: (...range) => this.#fetchPlan(...range) });
-    this.#small = new SmallReads(remote);
     const reader = new FragmentReader<PlannedSegment>({
       source: this.#source,
       codec: nativeCodec,
@@ -113,11 +114,12 @@ export class DirectReads implements DataReader {
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Promise<ReadResult> {
     const { remote } = this.#parts;
     this.#dropOldPlans();
-    if (remote.hasOthers && this.#small.takes(version, offsetBytes, lengthBytes))
-      return this.#small.read(
-        () => this.#readWhole(version, lengthBytes, wait),
-        () => this.#readServed(version, 0, lengthBytes, wait),
-      );
+    const isWhole = offsetBytes === 0 && lengthBytes === version.inode?.sizeBytes;
+    // Native code answers small direct reads, and learns only from the plan of a window.
+    const isNative = this.#native !== null && wait?.isDirect === true && !isWhole && lengthBytes <= nativeReadBytesMax;
+    const kept = isNative || this.#isLimited ? null : this.#readByKept(version, version.plan, offsetBytes, lengthBytes, wait);
+    if (kept !== null) return kept;
+    if (isWhole && this.#asksForPlan(version, lengthBytes)) return this.#readInSnapshot(version, lengthBytes, wait);
     this.#native?.reportProgress();
     const isDirect = remote.hasOthers || this.#parts.singleAddress !== undefined;
     const streamed = isDirect ? this.#ahead.read(version, offsetBytes, lengthBytes) : null;
@@ -180,12 +182,39 @@ export class DirectReads implements DataReader {
     return result;
   }
 
-  /** Nobody will use its plan again, so that is not kept. */
-  async #readWhole(version: FileVersion, sizeBytes: number, wait?: VfsWait): Promise<ReadResult | null> {
+  /** Null if the plan that has come with the record does not have the range. */
+  #readByKept(
+    version: FileVersion,
+    plan: FilePlan | null | undefined,
+    offsetBytes: number,
+    lengthBytes: number,
+    wait?: VfsWait,
+  ): Promise<ReadResult> | null {
+    if (!(plan instanceof KeptPlan)) return null;
+    const pieces = piecesOf(plan.pieces ?? [], offsetBytes, lengthBytes);
+    if (pieces === null) return null;
+    return this.#readDirectly(version, pieces, lengthBytes).then((result) => {
+      if (result === null) plan.discard();
+      return result ?? this.#readServed(version, offsetBytes, lengthBytes, wait);
+    });
+  }
+
+  /** The records of a snapshot keep no plans. A larger file gets the plan of its window at once. */
+  #asksForPlan({ cut }: FileVersion, sizeBytes: number): boolean {
+    return (
+      cut !== undefined && sizeBytes >= askedBytesMin && sizeBytes < costBytesMin && this.#parts.remote.carriesPlans && !this.#isLimited
+    );
+  }
+
+  async #readInSnapshot(version: FileVersion, sizeBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    const plans: FilePlans = new Map();
+    const asking = this.#serverOf(version).fetchInode(version.ino, false, "read", false, plans);
     // The read at the serving node reports the reason.
-    const planning = this.#fetchPlan(version, 0, sizeBytes).catch(() => []);
-    const pieces = piecesOf(await untilInterrupted(planning, wait), 0, sizeBytes);
-    return pieces && this.#readDirectly(version, pieces, sizeBytes);
+    await untilInterrupted(
+      asking.catch(() => null),
+      wait,
+    );
+    return this.#readByKept(version, plans.get(version.ino), 0, sizeBytes, wait) ?? this.#readServed(version, 0, sizeBytes, wait);
   }
 
   /** Null after a failure. */

@@ -140,12 +140,13 @@ export class ThreadBed {
     const server: ReturnType<DirectReadsParts["remote"]["viewAt"]> = {
       fetchPlan: async (_, offsetBytes, lengthBytes) =>
         piecesOf(this.backlog.bytes > 0 ? [] : this.#pieces, offsetBytes, Math.min(lengthBytes, content.length - offsetBytes)) ?? [],
+      fetchInode: async () => null,
       read: async (_, offsetBytes, lengthBytes) => {
         this.servedBytes += lengthBytes;
         return { lengthBytes, parts: [content.subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
       },
     };
-    const remote = { ...facts, ...server, shortestTripMs: 1, backlog: this.backlog, viewAt: () => server };
+    const remote = { ...facts, ...server, carriesPlans: false, backlog: this.backlog, viewAt: () => server };
     const reader = new DirectReads({ ...this.linkParts, singleAddress: this.nodes[0]?.address, remote });
     return this.#stack.adopt(reader, () => reader.close());
   }

@@ -24,3 +24,11 @@ test("files of the root leave the first shard only in a cluster whose upgrade is
   held.raise(11);
   expect(held.placesRootFiles).toBe(true);
 });
+
+test("records bring plans only in a cluster whose upgrade is final", () => {
+  const [single, held] = [new Facts(12, 256, []), new Facts(11, 256, [])];
+  held.hasOthers = true;
+  expect([single.carriesPlans, held.carriesPlans]).toEqual([false, false]);
+  held.raise(12);
+  expect(held.carriesPlans).toBe(true);
+});

@@ -29,6 +29,8 @@ export abstract class ClusterFacts extends SessionQueries {
   placement: Placement = { shardCount: 1, isScattered: false };
   top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
+  /** Other servers can take over. */
+  hasOthers: boolean = false;
   /** All servers answer `fetchBlockNames`. */
   namesBlocks: boolean = false;
   sharesWork: boolean = false;
@@ -42,11 +44,10 @@ export abstract class ClusterFacts extends SessionQueries {
   takesFiles = false;
   /** All servers give read plans for files in snapshots. */
   plansViews: boolean = false;
+  #knowsCarriedPlans = false;
   #knowsRootFiles = false;
   /** After a welcome the cluster may have another history, with other files under the same cuts. */
   welcomeCount: number = 0;
-  /** Of the pings since the last welcome. */
-  shortestTripMs: number = Infinity;
   readonly #names: NameRequests = new NameRequests({
     ask: (request) => this.ask(request),
     shardOf: (ino) => shardOf(ino, this.placement.shardCount),
@@ -57,7 +58,9 @@ export abstract class ClusterFacts extends SessionQueries {
 
   protected learn({ clusterId, placement, top, map, rulesVersion = 0 }: Welcome): void {
     this.welcomeCount++;
-    this.shortestTripMs = Infinity;
+    // Servers that come back on copies of their drives use the places of segments again.
+    this.keptPlans?.clear();
+    this.#knowsCarriedPlans = rulesVersion >= rulesWithJoinedReaps;
     this.#awaitsSpace = rulesVersion >= rulesWithWasteLists;
     this.mayRepeatClaims = rulesVersion >= rulesWithRepeatedClaims;
     this.#knowsRootFiles = rulesVersion >= rulesWithRootFiles;
@@ -88,6 +91,7 @@ export abstract class ClusterFacts extends SessionQueries {
     this.#knowsRootFiles ||= rulesVersion >= rulesWithRootFiles;
     this.sharesWork ||= rulesVersion >= rulesWithSharedWork;
     this.joinsReaps ||= rulesVersion >= rulesWithJoinedReaps;
+    this.#knowsCarriedPlans ||= rulesVersion >= rulesWithJoinedReaps;
     this.hasChains ||= rulesVersion >= rulesWithChains;
     this.takesFiles ||= rulesVersion >= rulesWithGroups;
     this.takesStreams ||= rulesVersion >= rulesWithStreams;
@@ -99,6 +103,11 @@ export abstract class ClusterFacts extends SessionQueries {
   /** On a single server the first shard is as fast as any other. */
   get placesRootFiles(): boolean {
     return this.#knowsRootFiles && this.#hasOtherServers && this.placement.shardCount > 1;
+  }
+
+  /** A single server reads a small file from its own drives, so a plan would save nothing. */
+  get carriesPlans(): boolean {
+    return this.#knowsCarriedPlans && this.hasOthers;
   }
 
   async awaitSpace(needBytes: number): Promise<boolean> {

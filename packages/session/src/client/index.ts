@@ -1,5 +1,6 @@
 /** The end of a session in the mount. */
 export { KeptChanges, keptMemoryBytes, readKept } from "./kept-changes.ts";
+export { KeptPlan, KeptPlans } from "./kept-plans.ts";
 export { replayKept } from "./replay.ts";
 export type { ReplayParts } from "./replay.ts";
 export { SessionQueries } from "./session-queries.ts";

@@ -20,11 +20,8 @@ export class LeaseClock {
     this.#patience = new Patience(machineClock);
   }
 
-  /** Returns the round trip. */
-  notePong(sentMs: number): number {
-    const tripMs = this.#clock.monotonicMs() - sentMs;
-    this.#patience.noteRoundTrip(tripMs);
-    return tripMs;
+  notePong(sentMs: number): void {
+    this.#patience.noteRoundTrip(this.#clock.monotonicMs() - sentMs);
   }
 
   /**

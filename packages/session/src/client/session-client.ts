@@ -32,6 +32,7 @@ import { isHeld } from "./lanes.ts";
 import type { Lane } from "./lane.ts";
 import type { Lanes } from "./lanes.ts";
 import { HeardTime } from "./heard-time.ts";
+import { KeptPlans } from "./kept-plans.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
 import { isMisrouted } from "./name-requests.ts";
@@ -84,8 +85,6 @@ export class SessionClient extends ClusterFacts implements Remote {
   readonly #pings: Periodic;
   readonly time: HeardTime;
   readonly #leaseClock: LeaseClock;
-  /** Other servers can take over. */
-  hasOthers = false;
   #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
   #goodbye: (() => void) | null = null;
   /**
@@ -97,7 +96,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   onFlush: () => Promise<void> = () => Promise.resolve();
 
   private constructor(parts: SessionClientParts, options: SessionClientOptions, left: readonly KeptChange[]) {
-    super(parts.give);
+    super(parts.give, new KeptPlans(parts.machineClock));
     this.#parts = parts;
     this.#options = options;
     this.time = new HeardTime(parts.machineClock);
@@ -250,7 +249,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.endLane(lane, servedElsewhere(message.serving)) : undefined;
       case "pong":
-        this.shortestTripMs = Math.min(this.shortestTripMs, this.#leaseClock.notePong(message.sentMs));
+        this.#leaseClock.notePong(message.sentMs);
         this.time.hear(message.time);
         this.followRules(message.rulesVersion);
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#renewed(this.#lanes) : undefined;

@@ -35,6 +35,7 @@ import type { Request } from "../format/session-format.ts";
 import type {
   FetchedName,
   FetchedSortedPage,
+  FilePlans,
   FileSystemStatistics,
   FoundPlace,
   ListedEntry,
@@ -50,6 +51,7 @@ import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import { decodeWatchPage } from "../format/watch-format.ts";
+import type { KeptPlans } from "./kept-plans.ts";
 
 export interface Answer {
   readonly body: Uint8Array;
@@ -66,6 +68,12 @@ function listedPageOf(body: Uint8Array): ListedPage {
   return { entries: entries.map(({ dirent, inode }) => ({ ...dirent, inode })), isEnd };
 }
 
+type RecordRequest = Request & { readonly kind: "inode" | "dirent" | "directory" };
+
+function wanting(plans: FilePlans | undefined, request: RecordRequest): RecordRequest {
+  return plans === undefined ? request : { ...request, withPlans: true };
+}
+
 export abstract class SessionQueries {
   /**
    * `isServers`: when it is interrupted, the server is asked, and its answer counts: it may have
@@ -77,8 +85,22 @@ export abstract class SessionQueries {
   /** Takes back the memory of a received payload. */
   protected readonly give: (buffer: Uint8Array) => void;
 
-  constructor(give: (buffer: Uint8Array) => void) {
+  /** Without it, no answer gives plans. */
+  protected readonly keptPlans: KeptPlans | undefined;
+
+  constructor(give: (buffer: Uint8Array) => void, keptPlans?: KeptPlans) {
     this.give = give;
+    this.keptPlans = keptPlans;
+  }
+
+  /** The body of an answer with records. Its payload goes into `plans`. */
+  #recordsOf({ body, payload }: Answer, plans: FilePlans | undefined): Uint8Array {
+    if (payload.length === 0) return body;
+    // A part of Node's pool of buffers would keep all of that pool alive.
+    const copy = new Uint8Array(payload);
+    this.give(payload);
+    if (plans !== undefined) this.keptPlans?.take(copy, plans);
+    return body;
   }
 
   async takeLeases(leases: readonly WantedLease[]): Promise<void> {
@@ -110,8 +132,15 @@ export abstract class SessionQueries {
     return { begin, end };
   }
 
-  async fetchInode(ino: InodeNumber, withInline: boolean, lease: RecordLease = "read", mayShare = false): Promise<Inode | null> {
-    return decodeInodeReply((await this.ask({ kind: "inode", ino, withInline, lease, ...(mayShare && { mayShare }) })).body);
+  async fetchInode(
+    ino: InodeNumber,
+    withInline: boolean,
+    lease: RecordLease = "read",
+    mayShare = false,
+    plans?: FilePlans,
+  ): Promise<Inode | null> {
+    const request = wanting(plans, { kind: "inode", ino, withInline, lease, ...(mayShare && { mayShare }) });
+    return decodeInodeReply(this.#recordsOf(await this.ask(request), plans));
   }
 
   async fetchDirent(
@@ -119,13 +148,15 @@ export abstract class SessionQueries {
     name: Name,
     withInline: boolean,
     lease: RecordLease = "read",
+    plans?: FilePlans,
   ): Promise<{ readonly dirent: NamedDirent; readonly inode: Inode | null } | null> {
-    return decodeDirentReply((await this.ask({ kind: "dirent", parent, name, withInline, lease })).body);
+    const request = wanting(plans, { kind: "dirent", parent, name, withInline, lease });
+    return decodeDirentReply(this.#recordsOf(await this.ask(request), plans));
   }
 
-  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter }: NameWish): Promise<FetchedName> {
+  async fetchName(parent: InodeNumber, name: Name, { withInline, lease, isWriter }: NameWish, plans?: FilePlans): Promise<FetchedName> {
     const request = { kind: "dirent", parent, name, withInline, lease, mayShare: true, ...(isWriter && { isWriter }) } as const;
-    return decodeNameReply((await this.ask(request)).body);
+    return decodeNameReply(this.#recordsOf(await this.ask(wanting(plans, request)), plans));
   }
 
   async fetchDirectory(
@@ -134,9 +165,10 @@ export abstract class SessionQueries {
     limit: number,
     withInline: boolean,
     lease: RecordLease = "read",
+    plans?: FilePlans,
   ): Promise<ListedPage> {
-    const { body } = await this.ask({ kind: "directory", parent, cookie, limit, withInline, lease });
-    return listedPageOf(body);
+    const request = wanting(plans, { kind: "directory", parent, cookie, limit, withInline, lease });
+    return listedPageOf(this.#recordsOf(await this.ask(request), plans));
   }
 
   /** Only mounts before 0.5.0 ask this. Tests ask it in their place. */
@@ -226,7 +258,7 @@ export abstract class SessionQueries {
 
   /** Calls fail with STALE_HANDLE once the snapshot is deleted. */
   viewAt(cut: number): ViewQueries {
-    return new QueriesBy(this.give, (request, wait) => this.ask({ kind: "view", cut, request }, wait));
+    return new QueriesBy(this.give, (request, wait) => this.ask({ kind: "view", cut, request }, wait), this.keptPlans);
   }
 
   async statistics(): Promise<FileSystemStatistics> {
@@ -252,8 +284,8 @@ export type ViewQueries = Pick<
 class QueriesBy extends SessionQueries {
   protected readonly ask: (request: Request, wait?: VfsWait) => Promise<Answer>;
 
-  constructor(give: (buffer: Uint8Array) => void, ask: (request: Request, wait?: VfsWait) => Promise<Answer>) {
-    super(give);
+  constructor(give: (buffer: Uint8Array) => void, ask: (request: Request, wait?: VfsWait) => Promise<Answer>, keptPlans?: KeptPlans) {
+    super(give, keptPlans);
     this.ask = ask;
   }
 }

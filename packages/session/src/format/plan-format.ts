@@ -9,8 +9,15 @@
  *
  * The pieces follow each other without gaps, from the offset that the mount has asked for.
  * A request may end with | stride v | count v |. Then they cover only so many records.
+ *
+ * The plans of whole small files are the payload of an answer with records. Rules version 12.
+ *
+ *   plans     | count v | segments | count v | files |
+ *   file      | ino v | count v | pieces |               without pieces the serving node reads it
+ *   place     | as above | checksums | with checksums: first block v |
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 
 export interface PlannedPlace {
@@ -19,6 +26,15 @@ export interface PlannedPlace {
   readonly address: string;
   /** Names the fragment to its node, and permits reading it. */
   readonly ticket: Uint8Array;
+  /** The ticket opens only these blocks, and not the header. Its offset 0 is the first of them. */
+  readonly part?: OpenBlocks;
+}
+
+export interface OpenBlocks {
+  /** Counted from the start of the fragment's payload. */
+  readonly firstBlock: number;
+  /** Four bytes for each block, as in the header. */
+  readonly checksums: Uint8Array;
 }
 
 export interface PlannedSegment {
@@ -49,6 +65,12 @@ export type StoredPiece = (InSegment & { readonly kind: "plain" }) | PackedPiece
 /** Only the serving node can answer for a piece of the kind "server". */
 export type PlanPiece = StoredPiece | { readonly kind: "server"; readonly lengthBytes: number };
 
+export interface PlannedFile {
+  readonly ino: InodeNumber;
+  /** They cover the whole file, or there are none. */
+  readonly pieces: readonly PlanPiece[];
+}
+
 /** The range of a request is the first of `count` records. Rules version 11. */
 export interface PlanStride {
   readonly strideBytes: number;
@@ -70,34 +92,85 @@ const kinds = ["server", "plain", "packed"] as const;
 const shared = new ByteWriter(8192);
 
 export function encodePlan(pieces: readonly PlanPiece[]): Uint8Array {
-  const segments = [...new Set(pieces.flatMap((piece) => (piece.kind === "server" ? [] : [piece.segment])))];
-  const writer = shared.begin().varint(segments.length);
-  for (const { id, generation, k, m, fragmentBytes, places } of segments) {
-    writer.varint(id).varint(generation).varint(k).varint(m).varint(fragmentBytes);
-    for (const { drive, address, ticket } of places) writer.varint(drive).utf8(address).bytes(ticket);
-  }
-  writer.varint(pieces.length);
-  for (const piece of pieces) {
-    writer.u8(kinds.indexOf(piece.kind)).varint(piece.lengthBytes);
-    if (piece.kind !== "server") writer.varint(segments.indexOf(piece.segment)).varint(piece.storedOffsetBytes);
-    if (piece.kind === "packed") writer.varint(piece.storedBytes).varint(piece.rawBytes).varint(piece.rawOffsetBytes).u8(piece.codec);
-  }
+  const writer = shared.begin();
+  writePieces(writer, pieces, writeSegments(writer, pieces, writePlace));
   return writer.take();
 }
 
 /** The result keeps views of the body. */
 export function decodePlan(body: Uint8Array): PlanPiece[] {
   const reader = new ByteReader(body, "read plan");
-  const segments = readList(reader, reader.varint(), readSegment);
-  const pieces = readList(reader, reader.varint(), () => readPiece(reader, segments));
+  const pieces = readPieces(reader, readSegments(reader, readPlace));
   reader.end();
   return pieces;
 }
 
-function readSegment(reader: ByteReader): PlannedSegment {
-  const [id, generation, k, m, fragmentBytes] = [reader.varint(), reader.varint(), reader.varint(), reader.varint(), reader.varint()];
-  const places = readList(reader, k + m, () => ({ drive: reader.varint(), address: reader.utf8(), ticket: reader.bytes() }));
-  return { id, generation, k, m, fragmentBytes, places };
+export function encodePlannedFiles(files: readonly PlannedFile[]): Uint8Array {
+  const [writer, allPieces] = [shared.begin(), files.flatMap(({ pieces }) => pieces)];
+  const numbers = writeSegments(writer, allPieces, writePlaceWithPart);
+  writer.varint(files.length);
+  for (const { ino, pieces } of files) writePieces(writer.varint(ino), pieces, numbers);
+  return writer.take();
+}
+
+/** The result keeps views of the payload. */
+export function decodePlannedFiles(payload: Uint8Array): PlannedFile[] {
+  const reader = new ByteReader(payload, "read plans");
+  const segments = readSegments(reader, readPlaceWithPart);
+  const files = readList(reader, reader.varint(), () => ({ ino: reader.varint() as InodeNumber, pieces: readPieces(reader, segments) }));
+  reader.end();
+  return files;
+}
+
+function writePlace(writer: ByteWriter, { drive, address, ticket }: PlannedPlace): void {
+  writer.varint(drive).utf8(address).bytes(ticket);
+}
+
+function readPlace(reader: ByteReader): PlannedPlace {
+  return { drive: reader.varint(), address: reader.utf8(), ticket: reader.bytes() };
+}
+
+function writePlaceWithPart(writer: ByteWriter, place: PlannedPlace): void {
+  writePlace(writer, place);
+  if (place.part === undefined) writer.varint(0);
+  else writer.bytes(place.part.checksums).varint(place.part.firstBlock);
+}
+
+function readPlaceWithPart(reader: ByteReader): PlannedPlace {
+  const [place, checksums] = [readPlace(reader), reader.bytes()];
+  return checksums.length === 0 ? place : { ...place, part: { checksums, firstBlock: reader.varint() } };
+}
+
+/** Returns the numbers by which the pieces name them. */
+function writeSegments(writer: ByteWriter, pieces: readonly PlanPiece[], write: typeof writePlace): Map<PlannedSegment, number> {
+  const numbers = new Map<PlannedSegment, number>();
+  for (const piece of pieces) if (piece.kind !== "server" && !numbers.has(piece.segment)) numbers.set(piece.segment, numbers.size);
+  writer.varint(numbers.size);
+  for (const { id, generation, k, m, fragmentBytes, places } of numbers.keys()) {
+    writer.varint(id).varint(generation).varint(k).varint(m).varint(fragmentBytes);
+    for (const place of places) write(writer, place);
+  }
+  return numbers;
+}
+
+function readSegments(reader: ByteReader, read: typeof readPlace): PlannedSegment[] {
+  return readList(reader, reader.varint(), () => {
+    const [id, generation, k, m, fragmentBytes] = [reader.varint(), reader.varint(), reader.varint(), reader.varint(), reader.varint()];
+    return { id, generation, k, m, fragmentBytes, places: readList(reader, k + m, () => read(reader)) };
+  });
+}
+
+function writePieces(writer: ByteWriter, pieces: readonly PlanPiece[], numbers: ReadonlyMap<PlannedSegment, number>): void {
+  writer.varint(pieces.length);
+  for (const piece of pieces) {
+    writer.u8(kinds.indexOf(piece.kind)).varint(piece.lengthBytes);
+    if (piece.kind !== "server") writer.varint(numbers.get(piece.segment) as number).varint(piece.storedOffsetBytes);
+    if (piece.kind === "packed") writer.varint(piece.storedBytes).varint(piece.rawBytes).varint(piece.rawOffsetBytes).u8(piece.codec);
+  }
+}
+
+function readPieces(reader: ByteReader, segments: readonly PlannedSegment[]): PlanPiece[] {
+  return readList(reader, reader.varint(), () => readPiece(reader, segments));
 }
 
 function readPiece(reader: ByteReader, segments: readonly PlannedSegment[]): PlanPiece {

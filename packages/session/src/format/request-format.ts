@@ -109,6 +109,8 @@ const requestKinds = [
 interface RecordFlags {
   readonly withInline: boolean;
   readonly lease: RecordLease;
+  /** The answer has the plans of its small files (plan-format.ts). Rules version 12. */
+  readonly withPlans?: true;
   /**
    * With an inode: see `WantedLease.mayShare`. With a name: the mount shares the directory, and
    * `lease` means the lease on the name. The answer then begins with the number of that lease.
@@ -120,18 +122,21 @@ interface RecordFlags {
 
 const mayShareFlag = 0x80;
 const writerFlag = 0x40;
+const plansFlag = 0x20;
 
 const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead", "ifFree"];
 
-function flagsOf({ withInline, lease, mayShare, isWriter }: RecordFlags): number {
-  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1) | (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0);
+function flagsOf({ withInline, lease, mayShare, isWriter, withPlans }: RecordFlags): number {
+  const high = (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0) | (withPlans ? plansFlag : 0);
+  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1) | high;
 }
 
 function readFlags(reader: ByteReader): RecordFlags {
   const flags = reader.u8();
-  const lease = recordLeases[(flags & ~(mayShareFlag | writerFlag)) >>> 1];
+  const lease = recordLeases[(flags & ~(mayShareFlag | writerFlag | plansFlag)) >>> 1];
   if (lease === undefined) throw new CfsError("CORRUPT", `a record is asked for with unknown flags ${flags}`);
-  const plain = { withInline: (flags & 1) !== 0, lease };
+  const withInline = (flags & 1) !== 0;
+  const plain: RecordFlags = (flags & plansFlag) === 0 ? { withInline, lease } : { withInline, lease, withPlans: true };
   if ((flags & mayShareFlag) === 0) return plain;
   return (flags & writerFlag) === 0 ? { ...plain, mayShare: true } : { ...plain, mayShare: true, isWriter: true };
 }

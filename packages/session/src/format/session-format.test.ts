@@ -42,6 +42,7 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc
     .record({ parent: ino, name })
     .map((place) => ({ kind: "dirent", ...place, withInline: true, lease: "writeAhead", mayShare: true, isWriter: true }) as const),
+  ino.map((parent) => ({ kind: "directory", parent, cookie: 0, limit: 1, withInline: false, lease: "ifFree", withPlans: true }) as const),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({
     kind: fc.constant("blockNames" as const),

@@ -188,7 +188,7 @@ export class PacedConnection implements Connection {
     const frame = this.#held.shift() as ReceivedFrame;
     this.#heldBytes -= frame.payload.length + frame.head.length + frameBytes;
     if (done !== null) this.#await(message, done);
-    if (message.type === "request" && isPlan(message.request) && frame.payload.length === 0 && !this.#mayPlan(flow))
+    if (message.type === "request" && isPlan(message.request) && frame.payload.length === 0 && !this.mayPlan)
       this.#tell({ type: "reply", id: message.id, errno: 0, leases: [], body: encodePlan([]) });
     else if (this.#batch !== null) this.#batch.push(frame);
     else this.#onFrames([frame]);
@@ -199,8 +199,9 @@ export class PacedConnection implements Connection {
     queueMicrotask(() => this.#resumeIfFree());
   }
 
-  #mayPlan(flow: Flow): boolean {
-    return !flow.isLimited && !this.#parts.scheduler.isOutweighed(flow);
+  get mayPlan(): boolean {
+    const flow = this.#mount?.flow;
+    return flow !== undefined && !flow.isLimited && !this.#parts.scheduler.isOutweighed(flow);
   }
 
   #await(message: ClientMessage, done: () => void): void {

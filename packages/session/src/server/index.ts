@@ -1,6 +1,7 @@
 /** The end of the sessions in the server. */
 export type * from "./ports.ts";
 export type { SegmentPiece } from "../writes/write-group.ts";
+export { getsPlan } from "@cfs/vfs";
 export { isChildSession, newChildSession } from "./child-sessions.ts";
 export { ReadOnlySessions } from "./read-only-sessions.ts";
 export type { ReadableShard } from "./read-only-sessions.ts";

@@ -8,12 +8,13 @@ import type { LinkLoad } from "./link-load.ts";
 import type { LinkRules } from "./link-rules.ts";
 import type { LinkTraces } from "./link-traces.ts";
 import type { LinkWire } from "./link-wire.ts";
-import type { MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
+import type { FilePlanner, MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
 import type { CommandQueueEvents, CommandQueueParts } from "./proposals.ts";
 import type { RequestHandler } from "./request-handler.ts";
 import type { Sharing } from "./sharing.ts";
 
 export interface SessionLinkParts extends CommandQueueParts {
+  readonly planner?: FilePlanner;
   readonly tenants?: Tenants;
   readonly trash?: TrashPort;
   readonly quotas?: QuotaPort;

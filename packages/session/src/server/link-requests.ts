@@ -2,6 +2,7 @@
 import { assert, CfsError, errnoByCode, tracing } from "@cfs/core";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { AllotmentRequest } from "../format/allotment-format.ts";
+import type { CarriedPlans } from "./carried-plans.ts";
 import type { CommandQueue } from "./command-queue.ts";
 import type { OpenLink } from "./link-owner.ts";
 import type { ReplyBody } from "./replies.ts";
@@ -17,6 +18,7 @@ export class LinkRequests {
   readonly #handler: RequestHandler;
   readonly #link: OpenLink;
   readonly #queue: CommandQueue;
+  readonly #plans: CarriedPlans;
   /** Requests that can be given up, by id. */
   readonly #cancels: Map<number, () => void> = new Map();
   /** Requests whose records are being loaded, by id. Each function lets one go on. */
@@ -24,17 +26,19 @@ export class LinkRequests {
   /** The last claim has ended the leases up to this number. A slow reply can still have one. */
   #voidNumber = 0;
 
-  constructor(handler: RequestHandler, link: OpenLink, queue: CommandQueue) {
+  constructor(handler: RequestHandler, link: OpenLink, queue: CommandQueue, plans: CarriedPlans) {
     this.#handler = handler;
     this.#link = link;
     this.#queue = queue;
+    this.#plans = plans;
   }
 
   take(message: RequestMessage, isHeldBack: boolean): void {
     const { id, request } = message;
     this.#link.traces.request(id, request);
     if (request.kind === "allot" || request.kind === "store") return this.#allotment(id, request);
-    const loading = this.#loading.size < loadingMax && !this.#loading.has(id) ? this.#handler.load(request) : null;
+    const mayLoad = this.#loading.size < loadingMax && !this.#loading.has(id);
+    const loading = mayLoad ? this.#plans.load(request, this.#handler.load(request)) : null;
     if (loading === null) return this.#order(message, isHeldBack);
     // It is as if the request arrived later.
     this.#loading.set(id, () => this.#order(message, isHeldBack));
@@ -77,7 +81,9 @@ export class LinkRequests {
       // The shard is about to get another leader, and the client asks that one.
       if (request.kind === "grant" && leaderErrnos.includes(reply.errno))
         this.#link.drop(new CfsError("AGAIN", "the log did not take a grant"));
-      this.reply(id, hasWaited ? this.#judgedAgain(request, reply) : reply, parts, release);
+      const judged = hasWaited ? this.#judgedAgain(request, reply) : reply;
+      const plans = judged.errno === 0 ? this.#plans.payloadFor(request, judged.body) : null;
+      this.reply(id, judged, plans === null ? parts : [plans], release);
     });
     hasWaited = true;
     if (cancel !== null && !isAnswered) this.#cancels.set(id, cancel);

@@ -118,6 +118,11 @@ export class LinkRules {
     return inos.length > 0;
   }
 
+  /** It may not read every file. */
+  get isRestricted(): boolean {
+    return this.#tenantId !== "" || this.#squash !== null;
+  }
+
   /** Null if there is none, or the client would not understand it. */
   get quotaNews(): QuotaNews | null {
     return this.#quotas.knowsQuotas ? (this.#parts.quotas?.news ?? null) : null;

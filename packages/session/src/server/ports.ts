@@ -31,7 +31,7 @@ import type {
 import type { EarlierMountPeers } from "../earlier/earlier-mounts.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
-import type { PlanPiece } from "../format/plan-format.ts";
+import type { PlannedFile, PlanPiece } from "../format/plan-format.ts";
 import type { PlanRequest } from "../format/request-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
@@ -225,6 +225,13 @@ export type { PlanRequest };
 export interface FilePlanner {
   /** Where the range is stored. The plan may end before the range does. */
   plan(request: PlanRequest, cut?: number): readonly PlanPiece[];
+  /**
+   * The plans of whole small files. A restricted mount gets only blocks of the file itself, and
+   * only if `loadChecksums` has found theirs.
+   */
+  planFiles(inos: readonly InodeNumber[], isRestricted: boolean, cut?: number): readonly PlannedFile[];
+  /** Null when there is nothing to wait for. The promise does not reject. */
+  loadChecksums(inos: readonly InodeNumber[], cut?: number): Promise<unknown> | null;
 }
 
 /** Takes no lease, and may give up. `isPublic`: every user may list all directories above it. */

@@ -16,7 +16,9 @@ import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Hello } from "../format/session-format.ts";
+import { PacedConnection } from "../rates/paced-connection.ts";
 import { Allotments } from "./allotments.ts";
+import { CarriedPlans } from "./carried-plans.ts";
 import { Flushes } from "./flushes.ts";
 import { LinkCommands } from "./link-commands.ts";
 import { LinkLoad } from "./link-load.ts";
@@ -320,7 +322,9 @@ export class SessionLink {
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
     };
     const commands = new LinkCommands(this.#parts, link, durableSeq);
-    return { clientId, commands, requests: new LinkRequests(this.#parts.handler, link, commands.queue) };
+    const mayPlan = (): boolean => !(this.#connection instanceof PacedConnection) || this.#connection.mayPlan;
+    const plans = new CarriedPlans(this.#parts, { rules: this.#rules, mayPlan });
+    return { clientId, commands, requests: new LinkRequests(this.#parts.handler, link, commands.queue, plans) };
   }
 
   #rejected(seq: number, command: ClientCommand, { errno, text }: CfsError): void {

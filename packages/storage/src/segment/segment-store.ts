@@ -250,6 +250,16 @@ export class SegmentStore extends StoreDrives {
     return readCopy === null ? reading : reading.catch(() => readCopy(segment, offsetBytes, lengthBytes));
   }
 
+  /** Those of the blocks of one fragment, if its header is in memory. */
+  knownChecksums(segment: Segment, index: number): Uint8Array | null {
+    return this.#userReader.headers.known(segment, index)?.checksums ?? null;
+  }
+
+  /** Brings the header into memory. */
+  loadChecksums(segment: Segment, index: number): Promise<unknown> {
+    return this.#userReader.headers.load(segment, index);
+  }
+
   async #fetch(place: FragmentPlace, offsetBytes: number, lengthBytes: number, isBackground: boolean): Promise<Uint8Array> {
     const drive = this.#mustHave(place.drive);
     const buffer = await this.#parts.pool.takeOrWait(lengthBytes);

@@ -1,5 +1,6 @@
 import { CfsError, rootInode, systemClock } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import type { Inode } from "@cfs/namespace";
 import { describe, expect, test } from "vitest";
 import { Durability } from "../backlog/durability.ts";
@@ -123,4 +124,23 @@ describe("Fetcher", () => {
     await fetching;
     expect(() => state.inode(rootInode)).toThrow(Miss);
   });
+});
+
+test.for([true, false])("a plan is taken only if the mount has had the lease since its question: %s", async (isUnbroken) => {
+  const file = { ...inode(7), hasExtents: true, sizeBytes: 100_000 };
+  const [plan, leases] = [{ isUsable: true }, Object.assign(allLeased(), { isTrueSince: () => isUnbroken })];
+  const fetchInode: Remote["fetchInode"] = async (ino, _withInline, _lease, _mayShare, plans) => {
+    plans?.set(ino, plan);
+    return file;
+  };
+  const durability = new Durability({ memoryBytesMax: 1 << 20 });
+  const state = new PartialState(cacheBudgetDefaults, leases, () => durability.durableSeq);
+  const remote = { fetchInode, carriesPlans: true } as unknown as Remote;
+  const fetcher = new Fetcher({ clock: new ManualClock(), remote, state, durability, leases }, cacheBudgetDefaults);
+  // A later answer has brought the record.
+  state.learnInode(file.ino, file, 0);
+  const record = state.peekInode(file.ino) ?? expect.unreachable();
+  for (let count = 0; count < 8; count++) fetcher.noteRead(record, 0);
+  await fetcher.fetch({ kind: "inode", ino: file.ino, withInline: false });
+  expect(record.plan).toBe(isUnbroken ? plan : null);
 });

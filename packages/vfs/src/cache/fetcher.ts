@@ -6,15 +6,18 @@
  */
 import { assert, slotOfKey } from "@cfs/core";
 import type { Clock, InodeNumber, RecordLease } from "@cfs/core";
-import { DirectoryPrefetch } from "@cfs/guesses";
+import { DirectoryPrefetch, PlanDemand } from "@cfs/guesses";
 import type { PrefetchParts } from "@cfs/guesses";
 import { inlineBytesMax } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { Leases } from "../leases/leases.ts";
+import { getsPlan } from "../ports/file-plan.ts";
+import type { FilePlans } from "../ports/file-plan.ts";
 import { inodeOfRecord } from "../ports/miss.ts";
 import type { Needed } from "../ports/miss.ts";
 import type { ListedEntry, Remote } from "../ports/remote.ts";
+import type { CachedInode } from "./inode-cache.ts";
 import type { CacheBudgets, PartialState } from "./partial-state.ts";
 
 /** When something was asked: after which command of which session. */
@@ -48,6 +51,7 @@ export class Fetcher {
   readonly #durability: Durability;
   readonly #leases: FetcherParts["leases"];
   readonly #inFlight: Map<string, Promise<void>> = new Map();
+  readonly #planDemand: PlanDemand;
   readonly prefetch: DirectoryPrefetch;
 
   constructor({ clock, remote, state, durability, leases }: FetcherParts, budgets: CacheBudgets) {
@@ -55,17 +59,38 @@ export class Fetcher {
     this.#state = state;
     this.#durability = durability;
     this.#leases = leases;
+    this.#planDemand = new PlanDemand(clock);
     this.prefetch = new DirectoryPrefetch({
       clock,
       entryCountOf: (directory) => state.peekInode(directory)?.inode?.entryCount,
       roomFor: (entryCount, withInline) => roomFor(budgets, state.held, entryCount, withInline),
       takeIn: async (directory, cookie, entryCount, withInline) => {
+        const plans = this.#wantedPlans();
         // A guess recalls nothing.
-        const page = leases.isHeld(directory) ? await this.page(directory, cookie, entryCount, withInline) : null;
+        const page = leases.isHeld(directory) ? await this.page(directory, cookie, entryCount, withInline, plans) : null;
         if (page === null || !this.learnPage(directory, page)) return cookie;
+        for (const { ino, inode } of plans === undefined ? [] : page.entries)
+          if (inode !== null) this.#learnPlan(page.question, ino, plans);
         return page.isEnd ? null : (page.entries.at(-1)?.cookie ?? null);
       },
     });
+  }
+
+  /** A read of the file goes to the servers. */
+  noteRead({ inode, plan, parent }: CachedInode, offsetBytes: number): void {
+    if (offsetBytes !== 0 || inode === null || !getsPlan(inode) || this.#remote.carriesPlans !== true) return;
+    this.#planDemand.noteFile();
+    if (plan?.isUsable !== true && parent !== 0 && this.#planDemand.isOn && this.#leases.isHeld(parent)) this.prefetch.missedPlan(parent);
+  }
+
+  #wantedPlans(): FilePlans | undefined {
+    return this.#remote.carriesPlans === true && this.#planDemand.isOn ? new Map() : undefined;
+  }
+
+  /** A plan is as true as the record that has come with it. */
+  #learnPlan(question: Question, ino: InodeNumber, plans: FilePlans | undefined): void {
+    const plan = plans?.get(ino);
+    if (plan !== undefined && this.mayTake(question, ino)) this.#state.learnPlan(ino, plan, question.seq);
   }
 
   /** For an answer that knows the durable commands only. */
@@ -106,13 +131,13 @@ export class Fetcher {
   }
 
   /** One page of a listing; not taken into the state. It may lack the newest access times. */
-  async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean): Promise<FetchedPage> {
+  async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean, plans?: FilePlans): Promise<FetchedPage> {
     const durability = this.#durability;
     const isSettled = this.#isUnchanged(parent, "changeSeq");
     const needsAtimes = !isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes);
     const knownSeq = needsAtimes ? await this.#whenApplied(parent) : 0;
     const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: Math.max(knownSeq, durability.seqBeforeAtimes) };
-    const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
+    const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read", plans);
     // It may have passed the release of a lease. A later lease must not make those inodes true.
     return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
   }
@@ -193,19 +218,28 @@ export class Fetcher {
   async #fetchOne(missing: Needed, forChange: boolean): Promise<void> {
     const lease = this.#leaseFor(missing, forChange);
     const question = lease === "read" || lease === "write" ? this.ask() : this.#askSettled();
+    const plans = forChange || missing.mayShare === true ? undefined : this.#wantedPlans();
     switch (missing.kind) {
       case "inode": {
-        const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease, missing.mayShare);
+        const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease, missing.mayShare, plans);
         if (this.#mayTakeRights(question, missing.ino)) this.#state.learnInode(missing.ino, inode, question.seq);
         else if (inode !== null && this.#isLeasedSince(question, missing.ino)) this.#state.learnAllocated(inode, question.seq);
+        this.#learnPlan(question, missing.ino, plans);
         break;
       }
       case "dirent": {
-        const found = await this.#remote.fetchDirent(missing.parent, missing.name, this.prefetch.wantsContent(missing.parent), lease);
+        const found = await this.#remote.fetchDirent(
+          missing.parent,
+          missing.name,
+          this.prefetch.wantsContent(missing.parent),
+          lease,
+          plans,
+        );
         if (!this.mayTake(question, missing.parent)) break;
         const isTrue = found !== null && this.#leases.isTrueSince(found.dirent.ino, question.releases);
         const learnt = found === null ? null : { dirent: found.dirent, inode: isTrue ? found.inode : null };
         this.#state.learnDirent(missing.parent, missing.name, learnt, question.seq);
+        if (found !== null) this.#learnPlan(question, found.dirent.ino, plans);
         break;
       }
       case "xattr": {
@@ -227,11 +261,13 @@ export class Fetcher {
     const question = isAhead ? this.#askSettled() : this.ask();
     const mode = forChange ? "write" : "read";
     const wish = { ...state.shares.nextWish(parent), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;
-    const { leaseNumber, found } = await this.#remote.fetchName(parent, name, wish);
+    const plans = forChange ? undefined : this.#wantedPlans();
+    const { leaseNumber, found } = await this.#remote.fetchName(parent, name, wish, plans);
     if (!this.#isSharedSince(question, parent) || this.#leases.numberOf(key) !== leaseNumber) return;
     state.learnLeasedName(key, parent, name, found?.dirent ?? null, question.seq);
     if (found !== null && this.mayTake(question, found.dirent.ino))
       state.learnChild(parent, { ...found.dirent, inode: found.inode }, question.seq);
+    if (found !== null) this.#learnPlan(question, found.dirent.ino, plans);
     state.settle();
   }
 }

@@ -7,6 +7,7 @@
 import type { InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { SlotIndex } from "../leases/slot-index.ts";
+import type { FilePlan } from "../ports/file-plan.ts";
 import { missRecord } from "../ports/miss.ts";
 import { ClockHand, overflowShare } from "./clock-hand.ts";
 import { ownedBytes } from "./owned-bytes.ts";
@@ -23,6 +24,8 @@ export interface CachedInode {
   changeSeq: number;
   /** New with each such change, also one that joins a command. No other record has had it. */
   version: number;
+  /** Where the content of this version lies. */
+  plan: FilePlan | null;
   /** The last command that read or changed it. */
   usedSeq: number;
   isUsed: boolean;
@@ -162,6 +165,12 @@ export class InodeCache {
     entry.isDense = false;
   }
 
+  /** The server may have planned before or after a command that the question did not know. */
+  learnPlan(ino: InodeNumber, plan: FilePlan, askedSeq: number): void {
+    const entry = this.#entries.get(ino);
+    if (entry !== undefined && entry.changeSeq <= askedSeq) entry.plan = plan;
+  }
+
   changedAfter(seq: number): InodeNumber[] {
     const changed: InodeNumber[] = [];
     for (const entry of this.#entries.values()) if (entry.seq > seq) changed.push(entry.ino);
@@ -228,6 +237,7 @@ export class InodeCache {
       seq,
       changeSeq: seq,
       version: ++this.#lastVersion,
+      plan: null,
       usedSeq: seq,
       hasPages: false,
       isDense: false,
@@ -246,6 +256,7 @@ export class InodeCache {
   #stamp(entry: CachedInode, seq: number): void {
     entry.seq = entry.changeSeq = entry.usedSeq = seq;
     entry.version = ++this.#lastVersion;
+    entry.plan = null;
     this.#changed.push(entry);
     this.onChange(entry.ino);
   }

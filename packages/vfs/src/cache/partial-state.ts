@@ -18,6 +18,7 @@ import { nameKeyOf } from "@cfs/namespace";
 import type { Dirent, Inode, NamedDirent, State } from "@cfs/namespace";
 import { KeptOrphans } from "../hand-over/kept-handles.ts";
 import type { Leases } from "../leases/leases.ts";
+import type { FilePlan } from "../ports/file-plan.ts";
 import { missRecord } from "../ports/miss.ts";
 import type { Needed } from "../ports/miss.ts";
 import type { ListedEntry } from "../ports/remote.ts";
@@ -322,6 +323,11 @@ export class PartialState implements State {
   /** This part of an answer brings no old form back, so it needs no `accepts`. */
   learnAllocated(inode: Inode, askedSeq: number): void {
     this.#inodes.learnAllocated(inode, askedSeq);
+  }
+
+  /** After the record that has come with it. */
+  learnPlan(ino: InodeNumber, plan: FilePlan, askedSeq: number): void {
+    this.#inodes.learnPlan(ino, plan, askedSeq);
   }
 
   learnDirent(

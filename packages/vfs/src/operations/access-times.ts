@@ -59,10 +59,11 @@ export class AccessTimes {
 
   #apply(inode: Inode, atime: Moment): void {
     const cached = this.#state.peekInode(inode.ino) as CachedInode;
-    const { changeSeq, version } = cached;
+    const { changeSeq, version, plan } = cached;
     this.#commands.apply(atimeUpdateOf(inode, atime));
     cached.changeSeq = changeSeq;
     cached.version = version;
+    cached.plan = plan;
   }
 
   /** The mode of the mount asks for a new access time, and no other mount may read the inode. */

@@ -52,8 +52,16 @@ export class StoredFiles implements DataReader {
     const { cache, leases } = this.#parts;
     // A recalled lease does not wait for this read. So its request must leave now, before the
     // release: a later one could bring the bytes of the next writer, cut at the old size.
-    const file = cache && !leases.isRecalled(record.ino) && this.#known(record.ino);
-    return file ? cache.read(file, offsetBytes, lengthBytes, wait) : this.#reader.read(record, offsetBytes, lengthBytes, wait, handle);
+    const isRecalled = leases.isRecalled(record.ino);
+    if (isRecalled) record.plan = null;
+    const file = cache && !isRecalled && this.#known(record.ino);
+    return file ? cache.read(file, offsetBytes, lengthBytes, wait) : this.#fetch(record, offsetBytes, lengthBytes, wait, handle);
+  }
+
+  #fetch(record: CachedInode, offsetBytes: number, lengthBytes: number, wait?: VfsWait, handle?: number): Awaitable<ReadResult> {
+    const reading = this.#reader.read(record, offsetBytes, lengthBytes, wait, handle);
+    this.#parts.fetcher.noteRead(record, offsetBytes);
+    return reading;
   }
 
   usesCache(ino: InodeNumber): boolean {
@@ -81,7 +89,7 @@ export class StoredFiles implements DataReader {
       directory,
       isCurrent,
       // The reader remembers where the data of a record lies, which only a lease keeps true.
-      fetch: (...range) => (isCurrent() ? this.#reader.read(record, ...range) : remote.read(ino, ...range)),
+      fetch: (...range) => (isCurrent() ? this.#fetch(record, ...range) : remote.read(ino, ...range)),
       neighbours: () => this.#filesIn(directory),
     };
   }

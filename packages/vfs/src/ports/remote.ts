@@ -20,6 +20,7 @@ import type {
 } from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement, RangeAnswer, RangeRequest } from "@cfs/namespace";
 import type { Basis } from "./basis.ts";
+import type { FilePlan, FilePlans } from "./file-plan.ts";
 import type { QuotaRemote } from "./quota-remote.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
@@ -185,6 +186,8 @@ export interface Remote extends Partial<QuotaRemote> {
   readonly sharesWork?: boolean;
   /** The servers prepare transactions ahead, and take commands with `via`. */
   readonly hasChains?: boolean;
+  /** A fetch of records may ask for `plans`. */
+  readonly carriesPlans?: boolean;
   /** The shards that nobody serves now. Requests for their inodes and slots wait. */
   readonly dark?: { readonly isEmpty: boolean; has(place: number): boolean };
   /** The directory of a tenant. The server shows it nothing above that. */
@@ -245,15 +248,16 @@ export interface Remote extends Partial<QuotaRemote> {
   takeGrant(shard: number): Promise<{ readonly begin: number; readonly end: number }>;
 
   /** Default of `lease`: to read. For `mayShare` see `WantedLease`. */
-  fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease, mayShare?: boolean): Promise<Inode | null>;
+  fetchInode(ino: InodeNumber, withInline: boolean, lease?: RecordLease, mayShare?: boolean, plans?: FilePlans): Promise<Inode | null>;
   /** A name of a shared directory, with its lease. Only with `sharesWork`. */
-  fetchName?(parent: InodeNumber, name: Name, wish: NameWish): Promise<FetchedName>;
+  fetchName?(parent: InodeNumber, name: Name, wish: NameWish, plans?: FilePlans): Promise<FetchedName>;
   /** Null: no such name. The child comes without its inline data unless asked for. */
   fetchDirent(
     parent: InodeNumber,
     name: Name,
     withInline: boolean,
     lease?: RecordLease,
+    plans?: FilePlans,
   ): Promise<{ readonly dirent: NamedDirent; readonly inode: Inode | null } | null>;
   /**
    * Entries after `cookie` in cookie order (see namespace/cookie.ts), about `limit` of them,
@@ -265,6 +269,7 @@ export interface Remote extends Partial<QuotaRemote> {
     limit: number,
     withInline: boolean,
     lease?: RecordLease,
+    plans?: FilePlans,
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
   /** Entries in the order of paths: by bytes, with "/" behind a directory. */
   fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage>;
@@ -292,6 +297,8 @@ export interface FileVersion {
   /** Only for a file in a snapshot. */
   readonly cut?: number;
   readonly inode?: { readonly sizeBytes: number } | null;
+  /** Of the present content, if the record has come with one. */
+  readonly plan?: FilePlan | null;
 }
 
 /** Gives what `Remote.read` gives, and may remember where the data of a version is stored. */

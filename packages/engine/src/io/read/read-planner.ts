@@ -4,24 +4,26 @@
  * The tickets open a whole segment, because a mount needs all fragments to rebuild one.
  * Invariant: a restricted mount gets them only if every chunk of the segment is, in its whole
  * length, content of the file now, or in the snapshot that it reads. So it sees no other file and
- * no overwritten data.
+ * no overwritten data. For a small file it gets tickets for single blocks instead (own-blocks.ts).
  */
 import { CfsError } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
+import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { Tickets } from "@cfs/drives";
 import { live, locate } from "@cfs/namespace";
-import type { ExtentSource, FragmentPlace, Segment } from "@cfs/namespace";
-import type { PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
+import type { ExtentSource, FragmentPlace, Piece, Segment } from "@cfs/namespace";
+import type { PlannedFile, PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
+import { getsPlan } from "@cfs/session/server";
 import type { PlanRequest } from "@cfs/session/server";
 import { earlierFragmentBlocksMax, fragmentBlockBytes, isDelta } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
+import { coveredBytes, ownBlocksOf } from "./own-blocks.ts";
 import type { ReadPathParts } from "./read-path.ts";
 
 export interface ReadPlannerParts extends Pick<ReadPathParts, "onLocated"> {
   readonly shards: Pick<Shards, "map" | "ofInode" | "segment">;
-  readonly store: Pick<SegmentStore, "isHere">;
+  readonly store: Pick<SegmentStore, "isHere" | "knownChecksums" | "loadChecksums">;
   readonly tickets: Pick<Tickets, "issue">;
   /** Where mounts reach a node; null if that is not known. */
   readonly addressOf: (node: number) => string | null;
@@ -35,6 +37,10 @@ const piecesMax = 1_024;
 const writersMax = 16;
 /** In a segment that a mount has packed. */
 const segmentRecordsMax = 32;
+/** Of a small file. Its plan must stay small, because it comes before anybody reads the file. */
+const fileExtentsMax = 64;
+const fileSegmentsMax = 4;
+const checksumBytes = 4;
 const noTicket = new Uint8Array(0);
 
 export class ReadPlanner {
@@ -85,6 +91,80 @@ export class ReadPlanner {
     return pieces;
   }
 
+  /** Never throws: the read at the serving node reports the error. */
+  planFiles(inos: readonly InodeNumber[], isRestricted: boolean, cut: number = live): PlannedFile[] {
+    const whole = new Map<SegmentId, PlannedSegment>();
+    return inos.map((ino) => {
+      const { extents, records } = this.#smallFile(ino, cut);
+      const planned = new Map<SegmentId, PlannedSegment | null>();
+      for (const record of records) {
+        if (!isRestricted && !whole.has(record.id)) whole.set(record.id, this.#segment(record));
+        planned.set(record.id, isRestricted ? this.#ownPart(record, extents) : (whole.get(record.id) ?? null));
+      }
+      const pieces: PlanPiece[] = [];
+      for (const { lengthBytes, source } of extents) {
+        const piece = source.kind === "chunk" ? this.#piece(source, lengthBytes, ({ id }) => planned.get(id) ?? null) : null;
+        if (piece === null) return { ino, pieces: [] };
+        append(pieces, piece);
+      }
+      return { ino, pieces };
+    });
+  }
+
+  loadChecksums(inos: readonly InodeNumber[], cut: number = live): Promise<unknown> | null {
+    const { store } = this.#parts;
+    const loads: Promise<unknown>[] = [];
+    for (const { extents, records } of inos.map((ino) => this.#smallFile(ino, cut)))
+      for (const record of records)
+        for (const { index } of ownBlocksOf(record, extents) ?? []) {
+          const { drive, container } = record.places[index] as FragmentPlace;
+          if (container !== 0 && store.isHere(drive) && store.knownChecksums(record, index) === null)
+            loads.push(store.loadChecksums(record, index));
+        }
+    return loads.length === 0 ? null : Promise.allSettled(loads);
+  }
+
+  /**
+   * Its extents and segments. It has none here unless all of it lies in a few segments on drives.
+   */
+  #smallFile(ino: InodeNumber, cut: number): { readonly extents: readonly Piece[]; readonly records: readonly Segment[] } {
+    const { shards } = this.#parts;
+    const none = { extents: [], records: [] };
+    try {
+      const state = shards.ofInode(ino).state.at(cut);
+      const inode = state.inode(ino);
+      const extents = inode !== null && getsPlan(inode) ? locate(state, inode, 0, inode.sizeBytes) : [];
+      const ids = new Set(extents.map(({ source }) => (source.kind === "chunk" ? source.segment : null)));
+      if (extents.length > fileExtentsMax || ids.size > fileSegmentsMax) return none;
+      const records = [...ids].map((id) => id && shards.segment(id));
+      return records.every((record): record is Segment => record !== null && record.places.length > 0) ? { extents, records } : none;
+    } catch (reason) {
+      // A record cannot be decoded, the snapshot is gone, or the shard has moved.
+      if (reason instanceof CfsError) return none;
+      throw reason;
+    }
+  }
+
+  /**
+   * The header has checksums of the other files too. So the plan has those that the mount needs.
+   */
+  #ownPart(record: Segment, extents: readonly Piece[]): PlannedSegment | null {
+    const { id, generation, k, m, fragmentBytes } = record;
+    const places = record.places.map(({ drive }): PlannedPlace => ({ drive, address: "", ticket: noTicket }));
+    const own = ownBlocksOf(record, extents);
+    if (own === null) return null;
+    for (const { index, firstBlock, blockCount } of own) {
+      const stored = record.places[index] as FragmentPlace;
+      const offsetBytes = stored.offsetBytes + (1 + firstBlock) * fragmentBlockBytes;
+      const place = this.#place({ ...stored, offsetBytes }, blockCount * fragmentBlockBytes);
+      const all = this.#parts.store.knownChecksums(record, index);
+      if (all === null || place.address === "") return null;
+      const checksums = all.subarray(firstBlock * checksumBytes, (firstBlock + blockCount) * checksumBytes);
+      places[index] = { ...place, part: { firstBlock, checksums } };
+    }
+    return { id, generation, k, m, fragmentBytes, places };
+  }
+
   #piece(
     source: ExtentSource & { kind: "chunk" },
     lengthBytes: number,
@@ -124,18 +204,6 @@ function writerCountOf(extents: ReturnType<typeof locate>): number {
   const ids = extents.flatMap(({ source }) => (source.kind === "chunk" ? source.segment : []));
   const count = new Set(ids).size;
   return ids.filter((id, at) => id !== ids[at - 1]).length > count ? Math.min(writersMax, count) : 1;
-}
-
-/** By segment and chunk: how many bytes from its start the extents cover without a gap. */
-function coveredBytes(extents: ReturnType<typeof locate>): Map<SegmentId, number[]> {
-  const covered = new Map<SegmentId, number[]>();
-  for (const { lengthBytes, source } of extents) {
-    if (source.kind !== "chunk") continue;
-    const chunks = covered.get(source.segment) ?? [];
-    covered.set(source.segment, chunks);
-    if (source.rawOffsetBytes === (chunks[source.chunkIndex] ?? 0)) chunks[source.chunkIndex] = source.rawOffsetBytes + lengthBytes;
-  }
-  return covered;
 }
 
 /** Joins the piece with the last one where it continues it. Returns the number of pieces. */
