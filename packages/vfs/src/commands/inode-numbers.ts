@@ -68,8 +68,8 @@ export class InodeNumbers {
   readonly #passed: Set<number> = new Set();
   /** The shard of the round that the last `peek` has tried; null if it has tried none. */
   #peekedShard: number | null = null;
-  /** The shard to which the last `peek` has sent a directory for the amount of work. */
-  #peekedTarget: number | null = null;
+  /** The shard that has had its share, if the last `peek` has sent a directory away from one. */
+  #peekedFull: number | null = null;
   readonly fills: ShardFills = new ShardFills();
 
   constructor(parts: { readonly remote: Remote; readonly logger: Logger; readonly leases: Pick<Leases, "allows"> }) {
@@ -87,7 +87,7 @@ export class InodeNumbers {
     const home = shardOf(parent, shardCount);
     const wanted = beside === undefined ? null : shardOf(beside, shardCount);
     const isAway = beside !== undefined && wanted !== home;
-    this.#peekedShard = this.#peekedTarget = null;
+    this.#peekedShard = this.#peekedFull = null;
     if (place.slot !== undefined) return nextOf(this.#ready(place.slot % shardCount), place.slot);
     if (kind === "directory" || isAway) {
       const shard = wanted ?? this.#shardFor(place, home);
@@ -111,11 +111,10 @@ export class InodeNumbers {
     const directory = { ino: parent, parent: above() };
     if (isScattered || staysWithParent(name)) return shardOfNewDirectory(directory, name, placement);
     if (isSpread(directory, name)) return this.#nextOfRound(() => shardOfNewDirectory(directory, name, placement));
+    if (!this.fills.isFull(home)) return home;
+    this.#peekedFull = home;
     // The name tells the mounts of a job apart.
-    const shard =
-      this.fills.shardFor(home) ?? this.#nextOfRound(() => shardOfNewDirectory(directory, name, { shardCount, isScattered: true }));
-    if (shard !== home || this.#peekedShard !== null) this.#peekedTarget = shard;
-    return shard;
+    return this.#nextOfRound(() => shardOfNewDirectory(directory, name, { shardCount, isScattered: true }));
   }
 
   #nextOfRound(first: () => number): number {
@@ -188,7 +187,7 @@ export class InodeNumbers {
     numbers.left--;
     if (range.next === range.end) numbers.ranges.shift();
     if (numbers.left * 2 < numbers.lastRangeCount) this.#askAhead(shard);
-    if (shard === this.#peekedTarget) this.fills.noteMoved(shard);
+    if (this.#peekedFull !== null && shard !== this.#peekedFull) this.fills.noteLeft(this.#peekedFull);
     this.fills.noteInode(shard);
     if (this.#peekedShard !== null) this.#advanceRound(this.#peekedShard);
   }

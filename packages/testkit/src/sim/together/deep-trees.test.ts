@@ -7,7 +7,7 @@ import { WaitBed } from "./wait-bed.ts";
 vi.setConfig({ testTimeout: 300_000 });
 
 const shardCount = 12;
-const mebibyte = "a line of text.\n".repeat(1 << 16);
+const text = "a line of text.\n".repeat(625);
 const readOnly = 0;
 const superuser = { uid: 0, gid: 0, groups: null };
 
@@ -18,44 +18,43 @@ async function open(serverCount = 6) {
     for (const path of ["a", "a/b", "a/b/job"]) await shell.mkdir(path);
   });
   const shardAt = async (path: string): Promise<number> => shardOf((await shell.stat(path)).ino, shardCount);
-  /** Makes the directory with so many files of 1 MiB, and returns its shard. */
+  /** Makes the directory with so many empty files, and returns its shard. */
   const fill = (path: string, count: number): Promise<number> =>
     bed.run(async () => {
       await shell.mkdir(path);
-      for (let at = 0; at < count; at++) await shell.write(`${path}/${at}`, mebibyte);
+      for (let at = 0; at < count; at++) await shell.write(`${path}/${at}`, "");
       return shardAt(path);
     });
   return { bed, shell, shardAt, fill, home: await bed.run(() => shardAt("a/b")) };
 }
 
-test("a small tree stays together, and a large one fills one shard after the other", async () => {
+test("a small tree stays together, and a shard sends one directory away for each 2,048 inodes", async () => {
   const { fill, home } = await open();
   const shards: number[] = [];
-  for (let at = 0; at < 9; at++) shards.push(await fill(`a/b/job/${at}`, 22));
-  const [first, second, third] = new Set(shards);
-  expect(shards).toEqual([first, second, third].flatMap((shard) => [shard, shard, shard]));
-  expect([first, third]).toEqual([home, expect.any(Number)]);
+  for (let at = 0; at < 8; at++) shards.push(await fill(`a/b/job/${at}`, 700));
+  expect(shards.map((shard) => shard === home)).toEqual([true, true, true, false, true, true, true, false]);
+  expect(new Set(shards).size).toBe(3);
 });
 
-test("tiny directories leave a full shard only as often as the work pays for it", async () => {
-  const { fill, home } = await open();
-  await fill("a/b/job/large", 64);
-  const shards: number[] = [];
-  for (let at = 0; at < 600; at++) shards.push(await fill(`a/b/job/${at}`, 0));
-  expect(shards.filter((shard) => shard !== home)).toHaveLength(16 + 2);
+test("a MiB counts as an inode", async () => {
+  const { bed, shell, fill, home } = await open();
+  await fill("a/b/job/many", 2_030);
+  const before = await fill("a/b/job/before", 0);
+  await bed.run(() => shell.write("a/b/job/large", text.repeat(2_000)));
+  expect([before === home, (await fill("a/b/job/after", 0)) === home]).toEqual([true, false]);
 });
 
 test("a copy of a spread tree shares all data, and only its first files leave their directory", async () => {
   const { bed, shell, shardAt, fill, home } = await open();
-  await fill("a/b/job/large", 64);
-  const folders = ["one", "two", "two/deep", "three"];
+  await fill("a/b/job/large", 2_048);
+  const folders = ["first", "one", "one/deep", "two"];
   await bed.run(async () => {
     for (const folder of folders) {
+      if (folder === "one") for (let at = 0; at < 2_048; at++) await shell.write(`a/b/job/large/more${at}`, "");
       await shell.mkdir(`a/b/job/${folder}`);
-      for (const name of ["x", "y"]) await shell.write(`a/b/job/${folder}/${name}`, mebibyte.slice(0, 10_000));
+      for (const name of ["x", "y"]) await shell.write(`a/b/job/${folder}/${name}`, text);
     }
   });
-  await fill("a/b/other", 64);
   const apart: string[] = [];
   await bed.run(async () => {
     expect(await shardAt("a/b/job/one")).not.toBe(home);
@@ -71,17 +70,17 @@ test("a copy of a spread tree shares all data, and only its first files leave th
       }
     }
   });
-  expect(apart).toEqual(["one/x", "one/y"]);
+  expect(apart).toEqual(["first/x", "first/y"]);
 });
 
 test("a program that reads a file and writes one of the same name follows its source only once", async () => {
   const { bed, shell, shardAt, fill, home } = await open();
-  await fill("a/b/job/large", 64);
+  await fill("a/b/job/large", 2_048);
   const shards = await bed.run(async () => {
     await shell.mkdir("a/b/in");
     const found: number[] = [];
     for (const name of ["x", "y", "z"]) {
-      await shell.write(`a/b/in/${name}`, mebibyte.slice(0, 10_000));
+      await shell.write(`a/b/in/${name}`, text);
       const source = await shell.open(`a/b/in/${name}`, readOnly);
       await shell.write(`a/b/job/${name}`, "converted");
       await shell.vfs.release(source);
