@@ -29,8 +29,12 @@ const pieces = piecesWith(fc.oneof(fc.record(place), fc.record({ ...place, part 
 const files = fc.array(fc.record({ ino: count as fc.Arbitrary<InodeNumber>, pieces }), { maxLength: 3 });
 
 test("plans come back as they were, also where files share their segments", () => {
-  fc.assert(fc.property(plans, (plan) => expect(decodePlan(encodePlan(plan))).toEqual(plan)));
-  fc.assert(fc.property(files, (some) => expect(decodePlannedFiles(encodePlannedFiles([...some, ...some]))).toEqual([...some, ...some])));
+  fc.assert(
+    fc.property(plans, files, (plan, some) => {
+      expect(decodePlan(encodePlan(plan))).toEqual(plan);
+      expect(decodePlannedFiles(encodePlannedFiles([...some, ...some]))).toEqual([...some, ...some]);
+    }),
+  );
 });
 
 test("damaged plans give other plans or CORRUPT", () => {
