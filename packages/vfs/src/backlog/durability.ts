@@ -205,12 +205,19 @@ export class Durability {
 
   get #windowBytesMax(): number {
     if (this.#window === null) return Infinity;
-    return this.#rangedBytes > 0 ? Math.max(this.#window.amount, rangedWindowBytesMin) : this.#window.amountMax;
+    if (this.#rangedBytes > 0) return Math.max(this.#window.amount, rangedWindowBytesMin);
+    return this.#isBatched ? this.#window.amount : this.#window.amountMax;
   }
 
-  /** Writes under range leases get none, because their groups leave only when they are full. */
+  /**
+   * Groups under range leases, and chains, cost the same if they are short. So they get no delay.
+   */
+  get #isBatched(): boolean {
+    return this.#rangedBytes > 0 || this.#counts.chained > 0;
+  }
+
   #delayMs(windowBytes: number, freeingCount: number): number {
-    const ofBytes = this.#rangedBytes > 0 ? 0 : (this.#window?.delayMs(windowBytes, this.#windowBytes) ?? 0);
+    const ofBytes = this.#isBatched ? 0 : (this.#window?.delayMs(windowBytes, this.#windowBytes) ?? 0);
     return Math.max(ofBytes, this.#freeingWindow?.delayMs(freeingCount, this.#counts.freeing) ?? 0);
   }
 

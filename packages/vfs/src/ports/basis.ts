@@ -15,8 +15,6 @@ export interface Basis {
   readonly named: InodeNumber | 0;
   /** The inode that a rename has found under its new name; else 0. */
   readonly replaced: InodeNumber | 0;
-  /** Of the file of a write, unless it has names in several directories. It is not kept. */
-  readonly tree?: InodeNumber | 0 | undefined;
 }
 
 /** It is filled while the command runs. */
@@ -24,7 +22,6 @@ export interface GrowingBasis {
   readonly inodes: SeenInode[];
   named: InodeNumber | 0;
   replaced: InodeNumber | 0;
-  tree?: InodeNumber | 0 | undefined;
 }
 
 export function noteName(basis: GrowingBasis, command: ClientCommand, parent: InodeNumber, name: Name, ino: InodeNumber): void {
@@ -34,9 +31,7 @@ export function noteName(basis: GrowingBasis, command: ClientCommand, parent: In
 }
 
 /** A command reads everything before its first change, so the first look counts. */
-export function noteSeen(basis: GrowingBasis, inode: Inode): void {
-  const { inodes } = basis;
-  if (inodes.length === 0) basis.tree = inode.links === undefined ? (inode.tree ?? 0) : undefined;
+export function noteSeen({ inodes }: GrowingBasis, inode: Inode): void {
   for (const seen of inodes) if (seen.ino === inode.ino) return;
   const { ino, mode, flags, uid, gid, nlink, sizeBytes, mtimeSec, mtimeNsec, ctimeSec, ctimeNsec } = inode;
   inodes.push({ ino, mode, flags, uid, gid, nlink, sizeBytes, mtimeSec, mtimeNsec, ctimeSec, ctimeNsec });
