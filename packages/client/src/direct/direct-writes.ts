@@ -108,7 +108,7 @@ export class DirectWrites implements SegmentSender {
       }
     };
     return this.#budget.run(bytesOf(segments.flatMap(({ pieces }) => pieces)), async () => {
-      const allotments = await Promise.all(segments.map(({ pieces, tree }) => attempt(() => this.#allotments.take(pieces, signal, tree))));
+      const allotments = await Promise.all(segments.map(({ pieces, kin }) => attempt(() => this.#allotments.take(pieces, signal, kin))));
       const waiting: { readonly segment: OutgoingSegment; readonly packed: Packed | null }[] = [];
       const stored: Promise<SentSegment>[] = [];
       for (const [at, segment] of segments.entries()) {

@@ -55,12 +55,12 @@ export class StreamAllotments {
    * allows now. Or it is a single server, which stores a small segment sooner than it could allot
    * one.
    */
-  async take(pieces: readonly SegmentPiece[], signal: AbortSignal, tree?: InodeNumber | 0): Promise<Allotment | null> {
+  async take(pieces: readonly SegmentPiece[], signal: AbortSignal, kin?: readonly InodeNumber[]): Promise<Allotment | null> {
     const { remote, clock } = this.#parts;
     const { ino } = pieces[0] as SegmentPiece;
     const lengthBytes = pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0);
     if (lengthBytes <= allottedBytesMax) {
-      const exact = remote.hasOthers ? remote.allot(ino, lengthBytes, tree) : null;
+      const exact = remote.hasOthers ? remote.allot(ino, lengthBytes, kin) : null;
       if (lengthBytes > allottedBytesMax / 2 && remote.takesStreams && !this.#isPaced && isOneRange(pieces)) {
         const stream = this.#use(ino, signal);
         if (clock.monotonicMs() > stream.askedMs + freshMs) this.#askAhead(ino, stream, 1);

@@ -86,13 +86,13 @@ export class CommandStream {
     this.lanes?.command(unsettled, this.#packable(unsettled, command));
   }
 
-  #packable({ slot, isCrossing, basis }: UnsettledCommand, command: ClientCommand): Packable | null {
+  #packable({ slot, isCrossing }: UnsettledCommand, command: ClientCommand): Packable | null {
     const { sender, placement } = this.#session;
     if (sender === null) return null;
     const shard = slot % placement.shardCount;
     const mayBegin = hasPayload(command) && sender.takes(command);
     const mayJoin = mayBegin || (sender.takesFiles === true && !isCrossing && mayJoinGroup(command, shard, placement.shardCount));
-    return mayJoin ? { sender, command, shard, mayBegin, tree: basis?.tree } : null;
+    return mayJoin ? { sender, command, shard, mayBegin } : null;
   }
 
   /** The lanes, for something that must come behind all commands. */

@@ -1,6 +1,6 @@
 /**
- * The commands that a mount holds back while it fills one segment: writes of one shard and one
- * tree, and what lies between them (docs/internals/direct-writes.md).
+ * The commands that a mount holds back while it fills one segment: writes of one shard,
+ * and what lies between them (docs/internals/direct-writes.md).
  *
  * Invariant: the members follow each other on their lane, without any other frame between them.
  */
@@ -17,8 +17,8 @@ import type { TracedFrame } from "./unsettled-commands.ts";
 
 export interface OutgoingSegment {
   readonly pieces: readonly SegmentPiece[];
-  /** That of all its files. Missing: the server looks at the first file. */
-  readonly tree?: InodeNumber | 0 | undefined;
+  /** As in `AllotRequest`. */
+  readonly kin?: readonly InodeNumber[] | undefined;
   /** Missing: its commands have to wait for other frames. */
   readonly joined?: JoinedWrites;
 }
@@ -47,8 +47,6 @@ export interface Packable {
   readonly shard: number;
   /** False: it only keeps a group from ending. */
   readonly mayBegin: boolean;
-  /** Of a written file, as in `Basis`. */
-  readonly tree?: InodeNumber | 0 | undefined;
 }
 
 export class PackedGroup extends WriteGroup<NumberedWrite & { readonly frame: TracedFrame }> {
@@ -57,7 +55,8 @@ export class PackedGroup extends WriteGroup<NumberedWrite & { readonly frame: Tr
   readonly takesFiles: boolean;
   readonly #members: (GroupMember & { readonly frame: TracedFrame })[] = [];
   #commandBytes = 0;
-  #tree: InodeNumber | 0 | undefined;
+  /** The directories of the inodes that its members make. */
+  readonly parents: Map<InodeNumber, InodeNumber> = new Map();
   /** What leaves for the group; null until that is known. */
   frames: readonly Frame[] | null = null;
   /** Its frames wait for no further company. */
@@ -73,21 +72,17 @@ export class PackedGroup extends WriteGroup<NumberedWrite & { readonly frame: Tr
   }
 
   /** False: the command has to begin another group. */
-  hasPlaceFor({ command, shard, tree }: Packable, { head }: Frame): boolean {
+  hasPlaceFor({ command, shard }: Packable, { head }: Frame): boolean {
     if (this.#members.length === groupMembersMax || this.#commandBytes + head.length > groupCommandBytesMax) return false;
-    if (!hasPayload(command)) return shard === this.shard;
-    // The tree decides the code and the class, and a segment has one of each.
-    const first = this.writes[0]?.command.ino ?? command.ino;
-    return (first === command.ino || (tree !== undefined && tree === this.#tree)) && this.takes(shard, command.lengthBytes, command);
+    return hasPayload(command) ? this.takes(shard, command.lengthBytes, command) : shard === this.shard;
   }
 
-  join(seq: number, frame: Frame, { command, tree }: Packable): void {
+  join(seq: number, frame: Frame, { command }: Packable): void {
     // The bytes of a command were only lent to `submit`. Its frame has a copy.
     this.#members.push({ seq, command: hasPayload(command) ? command : commandIn(frame), frame });
     this.#commandBytes += frame.head.length;
-    if (!hasPayload(command)) return;
-    if (this.writes.length === 0) this.#tree = tree;
-    this.add({ seq, command, frame }, command.lengthBytes);
+    if (command.type === "makeNode") this.parents.set(command.ino, command.parent);
+    else if (hasPayload(command)) this.add({ seq, command, frame }, command.lengthBytes);
   }
 
   /** A batch and a group are traced for the first of their sampled commands. */
@@ -95,14 +90,15 @@ export class PackedGroup extends WriteGroup<NumberedWrite & { readonly frame: Tr
     return this.#members.find(({ frame }) => frame.span !== undefined)?.frame.span;
   }
 
-  outgoing(isJoined: boolean): OutgoingSegment {
+  /** `knownAbove`: the inode, or a directory above it whose create has left the mount. */
+  outgoing(isJoined: boolean, knownAbove: (ino: InodeNumber) => InodeNumber): OutgoingSegment {
     const pieces = this.writes.map(({ command: { ino, offsetBytes, lengthBytes }, frame }) => ({
       views: frame.payload,
       ino,
       offsetBytes,
       lengthBytes,
     }));
-    const segment = { pieces, tree: this.takesFiles ? this.#tree : undefined };
+    const segment = { pieces, kin: this.takesFiles ? [...new Set(pieces.map(({ ino }) => knownAbove(ino)))] : undefined };
     // A trace needs a frame of its own.
     return isJoined && this.span === undefined ? { ...segment, joined: { afterSeq: this.afterSeq, members: this.#members } } : segment;
   }

@@ -7,6 +7,7 @@
  * has its place here before a store starts, because a request can bring the next command.
  */
 import { CfsError, Fifo, withinSpan } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { Frame } from "@cfs/rpc";
 import { allottedBytesMax, groupCommandBytesMax, hasPayload } from "../format/allotment-format.ts";
 import { lazyMs, streamMs } from "./outgoing-frames.ts";
@@ -146,9 +147,16 @@ export class PackedWrites {
 
   async #store(batch: readonly PackedGroup[]): Promise<void> {
     this.#runningCount++;
+    const parents = new Map([...this.#queue].flatMap((one) => (one instanceof PackedGroup ? [...one.parents] : [])));
+    // A directory is made before what lies in it, so this ends.
+    const knownAbove = (ino: InodeNumber): InodeNumber => {
+      let at = ino;
+      for (let parent = parents.get(at); parent !== undefined; parent = parents.get(at)) at = parent;
+      return at;
+    };
     const tokens = await withinSpan(batch.map(({ span }) => span).find(Boolean) ?? null, () =>
       (batch[0] as PackedGroup).sender.send(
-        batch.map((group) => group.outgoing(this.#followsOnlyGroups(group))),
+        batch.map((group) => group.outgoing(this.#followsOnlyGroups(group), knownAbove)),
         this.#stop.signal,
       ),
     );

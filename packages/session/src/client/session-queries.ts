@@ -200,8 +200,8 @@ export abstract class SessionQueries {
     return decodePlan((await this.ask({ kind: "plan", ino, offsetBytes, lengthBytes, ...(stride && { stride }) })).body);
   }
 
-  async allot(ino: InodeNumber, lengthBytes: number, tree?: InodeNumber | 0): Promise<Allotment> {
-    return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes, tree })).body, lengthBytes > allottedBytesMax);
+  async allot(ino: InodeNumber, lengthBytes: number, kin?: readonly InodeNumber[]): Promise<Allotment> {
+    return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes, kin })).body, lengthBytes > allottedBytesMax);
   }
 
   /** True: the server has also taken the writes. */

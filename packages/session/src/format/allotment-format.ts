@@ -2,7 +2,7 @@
  * An allotment permits a mount to pack one segment (docs/internals/direct-writes.md).
  *
  *   allotment   | token | segment v | k v | m v | k+m addresses | bytes v, if open |     v = varint
- *   allot       | inode v | bytes v | tree v, if the mount names it |
+ *   allot       | inode v | bytes v | if it has kin: count v, inodes v |
  *   packed      | token | members |
  *   store       | inode v | token | if it has members: seq before them v, members |
  *   members     | count v | for each: seq v, length v, command |
@@ -40,8 +40,11 @@ export interface AllotRequest {
   /** Any file of the segment. */
   readonly ino: InodeNumber;
   readonly lengthBytes: number;
-  /** That of all its files, which the server may not have yet. Only with `rulesWithGroups`. */
-  readonly tree?: InodeNumber | 0 | undefined;
+  /**
+   * Their settings decide code and class: each file, or for a new one the nearest directory above
+   * it that the server has heard of. Default: `ino`. Only with `rulesWithGroups`.
+   */
+  readonly kin?: readonly InodeNumber[] | undefined;
 }
 
 export type AllotmentRequest = AllotRequest | StoreRequest;
@@ -115,14 +118,17 @@ export function readPacked(reader: ByteReader): PackedMessage {
   return { type: "packed", token: reader.latin1(), members: readMembers(reader) };
 }
 
-export function writeAllot(writer: ByteWriter, { ino, lengthBytes, tree }: AllotRequest): void {
+export function writeAllot(writer: ByteWriter, { ino, lengthBytes, kin }: AllotRequest): void {
   writer.varint(ino).varint(lengthBytes);
-  if (tree !== undefined) writer.varint(tree);
+  if (kin !== undefined) writer.varints(kin);
 }
 
 export function readAllot(reader: ByteReader): AllotRequest {
   const request = { kind: "allot", ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() } as const;
-  return reader.remaining === 0 ? request : { ...request, tree: reader.varint() as InodeNumber | 0 };
+  if (reader.remaining === 0) return request;
+  const count = reader.varint();
+  if (count === 0 || count > streamWritesMax) throw new CfsError("CORRUPT", `a segment cannot hold ${count} files`);
+  return { ...request, kin: readList(reader, count, () => reader.varint() as InodeNumber) };
 }
 
 export function writeStore(writer: ByteWriter, { ino, token, joined }: StoreRequest): void {

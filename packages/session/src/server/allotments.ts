@@ -80,14 +80,16 @@ export class Allotments {
     return taken;
   }
 
-  #allot({ ino, lengthBytes: wantedBytes, tree }: AllotRequest): Uint8Array {
+  #allot({ ino, lengthBytes: wantedBytes, kin }: AllotRequest): Uint8Array {
     const { shards, mountSegments, clock } = this.#parts;
     const { state } = logOf(shards, ino);
     if (wantedBytes > streamBytesMax) throw new CfsError("INVALID", `${wantedBytes} bytes do not fit a segment`);
     if (wantedBytes > allottedBytesMax && (state.superblock()?.rulesVersion ?? 1) < rulesWithStreams)
       throw new CfsError("AGAIN", "the shard does not have the rules for streams yet");
+    if (kin?.some((one) => logOf(shards, one) !== logOf(shards, ino)) === true)
+      throw new CfsError("INVALID", "the files of a segment must lie in one shard");
     if (this.#entries.size >= entriesMax) this.#discardUnused();
-    const allotted = mountSegments.allot(ino, wantedBytes, tree);
+    const allotted = mountSegments.allot(ino, wantedBytes, kin);
     const rawBytes = allotted.openBytes ?? wantedBytes;
     const cancelExpiry = clock.after(lifeMs, () => this.#discard(allotted.token));
     this.#entries.set(allotted.token, { ino, rawBytes, allotted, cancelExpiry, state: "allotted" });

@@ -206,7 +206,7 @@ export interface MountSegments {
    * Throws if the mount should send its writes to this node. For more than `allottedBytesMax` the
    * allotment is open, and may take less than that.
    */
-  allot(ino: InodeNumber, rawBytes: number, tree?: InodeNumber | 0): AllottedSegment;
+  allot(ino: InodeNumber, rawBytes: number, kin?: readonly InodeNumber[]): AllottedSegment;
 }
 
 export interface FileRange {

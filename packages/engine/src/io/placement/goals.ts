@@ -54,6 +54,9 @@ const unusedSec = 86_400;
 /** `auto` does not encode all data again to save less than this share. */
 const savingMin = 0.02;
 
+/** Below more new directories in a row, a file gets the safest setting. */
+const newDepthMax = 32;
+
 const costOf = ({ k, m }: Target): number => (k + m) / k;
 
 export class Goals {
@@ -148,20 +151,21 @@ export class Goals {
     if (shardOf(ino, count) === shardOf(parent, count)) this.#parents.set(ino, parent);
   }
 
-  /** For new data of files of one shard. `tree` counts for a file whose create is on its way. */
-  fresh(files: readonly { readonly ino: InodeNumber; readonly tree?: InodeNumber | 0 | undefined }[], parityMin = 0): Target {
+  /** The inode, or the nearest directory above it, while their creates are on their way. */
+  #existing(state: KvState, ino: InodeNumber): Inode | null {
+    for (let at: InodeNumber | undefined = ino, depth = 0; at !== undefined && depth < newDepthMax; at = this.#parents.get(at), depth++) {
+      const inode = state.inode(at);
+      if (inode !== null) return inode;
+    }
+    return null;
+  }
+
+  /** For new data of files of one shard. A directory stands for its new files. */
+  fresh(files: readonly { readonly ino: InodeNumber }[], parityMin = 0): Target {
     const { shards, store } = this.#parts;
     const { state } = shards.ofInode(files[0]?.ino ?? rootInode);
     const { targets } = store.planner;
-    const trees = new Set(
-      state.trees.number === 0
-        ? [0 as const]
-        : files.flatMap(({ ino, tree }) =>
-            tree !== undefined && state.inode(ino) === null
-              ? [tree]
-              : treesOfNames(state.inode(ino) ?? state.inode(this.#parents.get(ino) ?? ino)),
-          ),
-    );
+    const trees = new Set(state.trees.number === 0 ? [0 as const] : files.flatMap(({ ino }) => treesOfNames(this.#existing(state, ino))));
     const safestOf = (settings: readonly StorageSetting[]): Target =>
       settings
         .map((one) => targets.fresh(this.wishOf(one, false), parityMin))

@@ -44,11 +44,11 @@ export class PushedSegments implements MountSegments {
     this.#parts = parts;
   }
 
-  allot(ino: InodeNumber, wantedBytes: number, tree?: InodeNumber | 0): AllottedSegment {
+  allot(ino: InodeNumber, wantedBytes: number, kin: readonly InodeNumber[] = [ino]): AllottedSegment {
     const { store, goals, nextSegment, addressOf, random } = this.#parts;
     const isOpen = wantedBytes > allottedBytesMax;
     const isLarge = isOpen && this.#hasRoomForStreams;
-    const target = isLarge ? goals.forStream(ino) : goals.fresh([{ ino, tree }]);
+    const target = isLarge ? goals.forStream(ino) : goals.fresh(kin.map((one) => ({ ino: one })));
     const rawBytes = Math.min(wantedBytes, Math.max(allottedBytesMax, isLarge ? target.k * streamFragmentBytes : 0));
     const layout = { k: target.k, m: target.m };
     if (layout.k + layout.m > growthMax * layout.k) throw unfit();

@@ -123,6 +123,8 @@ test("a write that overtakes the create of its file gets the most parity of all 
   expect([known, known + 65_536].map((ino) => codeText(t.engine.goals.fresh([{ ino }])))).toEqual(["4+2", "4+3"]);
   t.bed.work.writer.expectFile(known + 65_536, rootInode);
   expect(codeText(t.engine.goals.fresh([{ ino: known + 65_536 }]))).toBe("4+2");
+  t.bed.work.writer.expectFile(known + 2 * 65_536, known + 65_536);
+  expect(codeText(t.engine.goals.fresh([{ ino: known + 2 * 65_536 }]))).toBe("4+2");
 });
 
 test.each(["clone", "link"])("a %s in a directory with less parity takes none away", async (how) => {

@@ -7,14 +7,15 @@ import { Shard } from "@cfs/replication";
 import { afterEach, expect, test, vi } from "vitest";
 import { PathShell } from "../mount/path-shell.ts";
 import { WaitBed } from "./wait-bed.ts";
+import type { WaitBedOptions } from "./wait-bed.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 afterEach(() => void vi.restoreAllMocks());
 
 const textOf = (lengthBytes: number): string => randomBytes(lengthBytes / 2).toString("hex");
 
-async function open() {
-  const bed = await WaitBed.open({ mountCount: 2, serverCount: 6, shardCount: 6, hasSendWindow: true });
+async function open(bug: WaitBedOptions["bug"] = {}) {
+  const bed = await WaitBed.open({ mountCount: 2, serverCount: 6, shardCount: 6, hasSendWindow: true, bug });
   const [shell, reader] = [new PathShell(bed.kernel(0).mounted.vfs), new PathShell(bed.kernel(1).mounted.vfs)];
   await bed.run(async () => {
     for (const path of ["a", "a/b", "a/b/c"]) await shell.mkdir(path);
@@ -78,6 +79,24 @@ test("a small write keeps its bytes although the caller uses its buffer again", 
   });
   await sync();
   expect([groups().length, (await bed.run(() => bed.kernel(1).readFile("a/b/c/small"))).toString()]).toEqual([1, "first"]);
+});
+
+test("the allotment of new files names the directory that decides their code", async () => {
+  const named: unknown[] = [];
+  const { bed, shell, sync } = await open({
+    engine: (_engine, { pushed }) => {
+      const allot = pushed.allot.bind(pushed);
+      pushed.allot = (...what) => (named.push(what[2]), allot(...what));
+    },
+  });
+  const [old, folder] = await bed.run(async () => {
+    await shell.append("a/b/first", textOf(100_000));
+    for (const path of ["a/b/c/new", "a/b/c/new/deep"]) await shell.mkdir(path);
+    for (let at = 0; at < 50; at++) await shell.write(`a/b/c/new/deep/${at}`, textOf(100_000));
+    return [(await shell.stat("a/b/first")).ino, (await shell.stat("a/b/c")).ino];
+  });
+  await sync();
+  expect(named[0]).toEqual([old, folder]);
 });
 
 test("a trickle goes to the journal within 100 ms, although nobody waits", async () => {
