@@ -169,6 +169,7 @@ export class Coordinator {
     const round: Round = {
       epoch,
       owners,
+      beganMs,
       overview,
       found,
       known: this.#up.filter((node) => offers.has(node)),

@@ -17,7 +17,7 @@ import type { RulesKeeperParts } from "./rules-keeper.ts";
 
 /** What answers for the cluster under one roster: admin calls and reports. */
 export interface Served {
-  readonly engine: Ports<"sessions" | "work" | "others" | "shards" | "sharing">;
+  readonly engine: Ports<"sessions" | "work" | "others" | "shards" | "sharing" | "figures">;
   /** A new roster would interrupt a command of an operator. */
   readonly isBusy: boolean;
   close(): Promise<void>;

@@ -1,7 +1,7 @@
 /** What the coordinator says to the nodes, and what they answer (docs/internals/cluster.md). */
 import type { ClientId } from "@cfs/core";
 import type { Contradiction, LogPosition } from "@cfs/replication";
-import type { Legacy, Stamp } from "@cfs/engine";
+import type { Legacy, ShardLoad, Stamp } from "@cfs/engine";
 import type { ClockReading } from "./time/cluster-time.ts";
 import type { CatchingUp } from "./replicas/lag-watch.ts";
 
@@ -103,6 +103,8 @@ export interface Pulse extends Standing, ClockReading {
   readonly replicas: ReplicaReport | null;
   /** The shards of all its replicas, if it has too many. */
   readonly held: readonly number[];
+  /** Absent when none of its shards has a lasting load, and before 0.5.0. */
+  readonly loads?: readonly ShardLoad[];
 }
 
 /** Any call of a newer epoch ends the older one on its node. */

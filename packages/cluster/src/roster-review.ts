@@ -1,11 +1,13 @@
 /** Decides with each beat of the coordinator whether another roster would be better. */
 import type { Clock, Logger } from "@cfs/core";
-import { servingNodes } from "@cfs/engine";
+import { loadMemoryMs, servingNodes } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
+import { rulesWithGroups } from "@cfs/namespace";
 import type { Beat, Pulse } from "./epoch-calls.ts";
 import type { EpochChanges } from "./epoch-changes.ts";
 import type { DarkWatchParts } from "./replicas/dark-watch.ts";
 import { spreadLeaders } from "./replicas/leader-plan.ts";
+import { shareLoad } from "./replicas/load-plan.ts";
 import type { ReplicaOverview } from "./replicas/replica-overview.ts";
 
 interface ReviewParts extends Pick<DarkWatchParts, "failed"> {
@@ -27,6 +29,7 @@ interface Verdict {
 
 /** One roster, as the coordinator follows it. */
 export interface Round extends Roster {
+  readonly beganMs: number;
   readonly overview: ReplicaOverview;
   /** The last answer of each node that answers. */
   readonly pulses: Map<number, Pulse>;
@@ -67,17 +70,26 @@ function healthyNodes({ pulses, owners, overview }: Round, self: number): Readon
   return healthy;
 }
 
-function wantedLeaders(round: Round, healthy: ReadonlySet<number>, resting: readonly number[]): readonly number[] {
-  const [{ owners, plan }, { shards }, nodesText] = [round, round.overview, [[...healthy], resting].join("/")];
+/**
+ * The loads count once in each `loadMemoryMs`; this numbers those looks. It is 0 while a report can
+ * be about earlier leaders, and while a node of an earlier release would seem idle.
+ */
+function loadLookOf({ clock, replicas }: ReviewParts, { beganMs }: Round): number {
+  return (replicas.map?.rulesVersion ?? 1) < rulesWithGroups ? 0 : Math.floor((clock.monotonicMs() - beganMs) / loadMemoryMs);
+}
+
+function wantedLeaders(round: Round, healthy: ReadonlySet<number>, resting: readonly number[], loadLook: number): readonly number[] {
+  const [{ owners, plan }, { shards }, nodesText] = [round, round.overview, [[...healthy], resting, loadLook].join("/")];
   if (plan?.shards === shards && plan.nodesText === nodesText) return plan.wanted;
   const fits = new Map(shards.map(({ shard, fit }) => [shard, fit]));
-  const wanted = spreadLeaders(
-    owners.map((leader, shard) => {
-      const fit = fits.get(shard) ?? [];
-      const left = fit.filter((node) => healthy.has(node) && (node === leader || !resting.includes(node)));
-      return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
-    }),
-  );
+  const loads = new Map([...round.pulses.values()].flatMap((pulse) => pulse.loads ?? []).map((one) => [one.shard, one.callsPerSecond]));
+  const choices = owners.map((leader, shard) => {
+    const fit = fits.get(shard) ?? [];
+    const left = fit.filter((node) => healthy.has(node) && (node === leader || !resting.includes(node)));
+    return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left, load: loads.get(shard) ?? 0 };
+  });
+  const even = spreadLeaders(choices);
+  const wanted = loadLook > 0 && even.every((node, shard) => node === owners[shard]) ? shareLoad(choices) : even;
   round.plan = { shards, nodesText, wanted };
   return wanted;
 }
@@ -96,7 +108,7 @@ export function reviewRoster(parts: ReviewParts, round: Round, beat: Beat): Verd
   if (shards.length + overview.dark.shards.length < owners.length) return null;
   const reached = healthyNodes(round, replicas.self);
   const healthy = new Set([...reached].filter((node) => !parts.isUnfit(node)));
-  const wanted = wantedLeaders(round, healthy, [...healthy].filter(parts.isResting));
+  const wanted = wantedLeaders(round, healthy, [...healthy].filter(parts.isResting), loadLookOf(parts, round));
   const losers = owners.filter((node, shard) => node !== wanted[shard]);
   const isReady = overview.isCurrent && !shards.some(({ isMoving }) => isMoving);
   const text = JSON.stringify([wanted, beat.up, beat.voters, isReady]);

@@ -311,8 +311,10 @@ export class Serving<Service extends Served> {
     if (!this.#host.hasLateWork) this.#spares.release(releases);
     const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs * stretchOf(clock)) ?? [];
+    const loads = this.current?.engine.figures.shardLoads.lasting(clock.monotonicMs()) ?? [];
     return {
       ...this.#standing,
+      ...(loads.length > 0 && { loads }),
       clockMs: this.#parts.time.clockMs,
       hasLeft: team === null,
       isResting: this.#isResting,

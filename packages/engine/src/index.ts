@@ -7,6 +7,8 @@ export type { EngineOptions, EngineParts } from "./engine.ts";
 export { rebuildBytesPerSecondDefault } from "./segment-work.ts";
 export type { SegmentWork } from "./segment-work.ts";
 export { OperationFigures } from "./shards/operation-figures.ts";
+export { loadMemoryMs } from "./shards/shard-loads.ts";
+export type { ShardLoad } from "./shards/shard-loads.ts";
 export { firstGroup, Replicas } from "./shards/replicas.ts";
 export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";
 export { filesIn, heldFiles } from "./upkeep/check/damaged-files.ts";

@@ -3,6 +3,7 @@
  * interested reads the sums.
  */
 import { LatencyFigures } from "@cfs/core";
+import { ShardLoads } from "./shard-loads.ts";
 
 export class OperationFigures {
   /** By kind of request or command. */
@@ -15,8 +16,10 @@ export class OperationFigures {
   readonly logWrite: LatencyFigures = new LatencyFigures();
   /** From the arrival of a command to its durability: one command of each connection is timed at a time. */
   readonly commit: LatencyFigures = new LatencyFigures();
+  readonly shardLoads: ShardLoads = new ShardLoads();
 
-  countOperation(kind: string): void {
+  countOperation(kind: string, shard?: number): void {
+    if (shard !== undefined) this.shardLoads.count(shard);
     this.operations.set(kind, (this.operations.get(kind) ?? 0) + 1);
   }
 }

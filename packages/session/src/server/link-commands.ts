@@ -62,9 +62,9 @@ export class LinkCommands {
       if (payload) this.#parts.pool.release(payload);
       return;
     }
-    this.#takeNumber(seq, command);
+    const shard = this.#takeNumber(seq, command);
     mustFitPayload(seq, command, payload);
-    this.#count(seq, command.type, payload?.length ?? 0);
+    this.#count(seq, command.type, shard, payload?.length ?? 0);
     this.#link.traces.command(seq, command, payload?.length ?? 0);
     const refusal = rules.refusalOf(command, clientId, this.queue);
     const apart = command.type === "unlink" ? this.#parts.unlinked.reapApart(seq, command, clientId) : null;
@@ -77,8 +77,8 @@ export class LinkCommands {
     mustBeGroup(this.#parts.shards, members);
     const refusals = members.flatMap(({ seq, command }) => {
       this.#mustBeKnown(seq, command);
-      this.#takeNumber(seq, command);
-      this.#count(seq, command.type, hasPayload(command) ? command.lengthBytes : 0);
+      const shard = this.#takeNumber(seq, command);
+      this.#count(seq, command.type, shard, hasPayload(command) ? command.lengthBytes : 0);
       return rules.refusalOf(command, clientId, this.queue) ?? [];
     });
     const isAnySo = (whys: readonly (CfsError | null)[]): boolean => whys.some((why) => why !== null);
@@ -92,19 +92,22 @@ export class LinkCommands {
       throw new CfsError("AGAIN", `command ${seq} is for a shared directory, which some servers do not know yet`);
   }
 
-  #takeNumber(seq: number, command: ClientCommand): void {
+  /** Returns the shard of the command. */
+  #takeNumber(seq: number, command: ClientCommand): number {
     const { shards } = this.#parts;
-    logAt(shards, homeShardOf(command, shards.list.length));
+    const shard = homeShardOf(command, shards.list.length);
+    logAt(shards, shard);
     // The numbers in between may have gone to other servers.
     if (seq <= this.#lastSeq) throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
     if (seq > this.#lastSeq + 1) this.#gap = { afterSeq: this.#lastSeq, beforeSeq: seq };
     this.#lastSeq = seq;
+    return shard;
   }
 
   /** The time to durability is taken of one command at a time: a sample, for almost nothing. */
-  #count(seq: number, kind: string, payloadBytes: number): void {
+  #count(seq: number, kind: string, shard: number, payloadBytes: number): void {
     const { figures, clock } = this.#parts;
-    figures.countOperation(kind);
+    figures.countOperation(kind, shard);
     figures.bytesWritten += payloadBytes;
     this.#link.load.count(0, payloadBytes);
     if (this.#timedSeq !== 0) return;

@@ -290,7 +290,8 @@ export interface SessionFigures {
   readonly read: Durations;
   /** From the arrival of a command to its durability. */
   readonly commit: Durations;
-  countOperation(kind: string): void;
+  /** `shard`: the one that it is for, if it names one. */
+  countOperation(kind: string, shard?: number): void;
 }
 
 /**

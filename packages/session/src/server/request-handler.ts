@@ -4,7 +4,7 @@
  */
 import { CfsError, isLeaseToWrite, pause, shownName } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease, WantedLease } from "@cfs/core";
-import { cacheName, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { cacheName, nameCookie, promisedBytes, seek, shardOf } from "@cfs/namespace";
 import { encodeBlockNames } from "../format/block-names-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
@@ -124,7 +124,9 @@ export class RequestHandler {
    * else, where it can.
    */
   answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
-    this.#parts.figures.countOperation(labelOf(request));
+    const { figures, shards } = this.#parts;
+    const ino = "ino" in request ? request.ino : "parent" in request ? request.parent : undefined;
+    figures.countOperation(labelOf(request), ino === undefined ? undefined : shardOf(ino, shards.list.length));
     try {
       return this.#answer(request, clientId, send);
     } catch (reason) {

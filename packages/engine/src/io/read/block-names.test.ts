@@ -88,7 +88,7 @@ test("calls of one go share requests, and files without names spoil no others", 
   const files = [rootInode, one, logged, other, (2 ** 40) as InodeNumber];
   const rounds = await Promise.all(Array.from({ length: 120 }, () => Promise.all(files.map((ino) => namesOf(client, ino)))));
   for (const names of rounds) expect(names.flat()).toEqual([null, someName, null, someName, null]);
-  expect(counted.mock.calls).toEqual([["blockNames"], ["blockNames"]]);
+  expect(counted.mock.calls.map(([kind]) => kind)).toEqual(["blockNames", "blockNames"]);
 });
 
 test("an interruption ends one call, and the other is answered behind the next welcome", async () => {
