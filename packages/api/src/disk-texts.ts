@@ -4,7 +4,10 @@ import type { Disk, DiskHealth } from "./generated/messages.ts";
 
 /** The collector runs every ten minutes, so it has missed several turns. */
 export const staleHealthMs = 3_600_000;
+/** For so long after its last new error, a disk has a warning. */
+export const growthDays = 7;
 const wornPercent = 90;
+const wornSectorCount = 100;
 const namedDisksMax = 3;
 
 export const collectorCommand = "systemctl status cfs-disks.timer cfs-disks.service";
@@ -16,24 +19,33 @@ export const unwatchedText = (whose: string): string =>
 
 export const isFailing = ({ health }: Disk): boolean => health !== null && health.failure !== "";
 
+/** Signs of a fault that announce no failure yet; empty without any. */
+export function warningText({ health }: Disk): string {
+  if (health?.grownMs === undefined) return health?.warning === undefined ? "" : `warns: ${health.warning}`;
+  const counts = errorTexts(health, ["link"]).join(" and ") || "none left";
+  return `has got new errors or bad sectors within ${growthDays} days, and now counts ${counts}`;
+}
+
 /** Signs of age that announce no failure yet; empty without any. */
 export function wearText({ health }: Disk): string {
-  const { wearPercent = 0, pendingSectors = 0 } = health ?? {};
+  const { wearPercent = 0, pendingSectors = 0, reallocatedSectors = 0, mediaErrors = 0 } = health ?? {};
   if (pendingSectors > 0) return `cannot read ${counted(pendingSectors, "sector")}`;
+  if (reallocatedSectors + mediaErrors >= wornSectorCount) return `counts ${errorTexts(health, ["link"]).join(" and ")}`;
   return wearPercent >= wornPercent ? `has used ${wearPercent} % of its endurance` : "";
 }
 
-export function conditionOf(disk: Disk): "gone" | "failing" | "hot" | "worn" | "ok" | "unknown" {
+export function conditionOf(disk: Disk): "gone" | "failing" | "degrading" | "hot" | "worn" | "ok" | "unknown" {
   if (disk.goneMs > 0) return "gone";
   if (disk.health === null) return "unknown";
   if (isFailing(disk)) return "failing";
+  if (warningText(disk) !== "") return "degrading";
   return disk.health.isHot ? "hot" : wearText(disk) === "" ? "ok" : "worn";
 }
 
-/** Of several disks under a drive, those that fail or are gone. Without such a disk, all. */
+/** Of several disks under a drive, those that fail or are gone; else those that warn; else all. */
 export function disksToPull(disks: readonly Disk[]): readonly Disk[] {
   const bad = disks.filter((disk) => isFailing(disk) || disk.goneMs > 0);
-  return bad.length > 0 ? bad : disks;
+  return [bad, disks.filter(warningText)].find(({ length }) => length > 0) ?? disks;
 }
 
 /** Of the disks of a drive that has left, the failing ones that somebody must still pull. */
@@ -65,13 +77,18 @@ export function errorCounts(health: DiskHealth | null): (readonly [kind: string,
   );
 }
 
+function errorTexts(health: DiskHealth | null, without: readonly string[] = []): string[] {
+  return errorCounts(health)
+    .filter(([kind, count]) => count > 0 && !without.includes(kind))
+    .map(([kind, count]) => counted(count, `${kind} ${kind === "media" || kind === "link" ? "error" : "sector"}`));
+}
+
 export function figureTexts({ health }: Disk): string[] {
   const { temperatureCelsius, wearPercent } = health ?? {};
-  const errors = errorCounts(health).filter(([, count]) => count > 0);
   return [
     ...(temperatureCelsius === undefined ? [] : [`${temperatureCelsius} °C`]),
     ...(wearPercent === undefined ? [] : [`${wearPercent} % worn`]),
-    ...errors.map(([kind, count]) => counted(count, `${kind} ${kind === "media" || kind === "link" ? "error" : "sector"}`)),
+    ...errorTexts(health),
   ];
 }
 
@@ -89,7 +106,7 @@ export function diskRows(disk: Disk, nowMs: number): (readonly [name: string, te
     slot: slotText(disk),
     port,
     device: goneMs > 0 ? `was ${device}; another disk may have that name now` : device,
-    health: [conditionOf(disk), health?.failure].filter(Boolean).join(": "),
+    health: [conditionOf(disk), health?.failure || warningText(disk)].filter(Boolean).join(": "),
     values: [...figureTexts(disk), ...hours].join(", "),
     read: [readingAge(disk, nowMs), whyUnread].filter(Boolean).join("; "),
   }).filter(([, text]) => text !== "");

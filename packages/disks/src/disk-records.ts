@@ -46,6 +46,7 @@ export function healthOf(value: unknown): DiskHealth | null {
     const number = integerOf(at(value, name), max, min);
     return number === undefined ? {} : { [name]: number };
   };
+  const warning = plainText(at(value, "warning"));
   return {
     measuredMs,
     failure: plainText(at(value, "failure")),
@@ -57,6 +58,8 @@ export function healthOf(value: unknown): DiskHealth | null {
     ...figure("reallocatedSectors"),
     ...figure("pendingSectors"),
     ...figure("linkErrors"),
+    ...(warning !== "" && { warning }),
+    ...figure("grownMs"),
   };
 }
 
@@ -90,7 +93,8 @@ function driveOf(value: unknown): DriveDisks {
 
 /** It stays the same while only temperatures, counters and times change. */
 export function withoutFigures(record: NodeDisks | undefined): string {
-  const drives = record?.drives.map(({ driveId, disks }) => [driveId, disks.map((one) => [one.serial, one.health?.failure])]);
+  const factsOf = ({ serial, health }: Disk): unknown[] => [serial, health?.failure, health?.warning, health?.grownMs !== undefined];
+  const drives = record?.drives.map(({ driveId, disks }) => [driveId, disks.map(factsOf)]);
   return JSON.stringify([record?.collector, drives ?? []]);
 }
 

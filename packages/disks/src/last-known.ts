@@ -4,6 +4,7 @@
  * Invariant: a disk never gets the values of another one, and loses none by its death.
  */
 import type { Disk } from "@cfs/api";
+import { growthDays } from "@cfs/api/disk-texts";
 import { disksPerDriveMax } from "./disk-records.ts";
 import { overlay } from "./readings.ts";
 
@@ -19,9 +20,18 @@ function twinOf(disk: Disk, others: readonly Disk[]): Disk | undefined {
   return atPort.find(({ device }) => device === disk.device) ?? (disk.kernelId === "" ? undefined : (atPort[0] ?? alike[0]));
 }
 
-function updated(known: Disk | undefined, seen: Disk): Disk {
-  if (known === undefined || known.health === null || seen.health !== null) return seen;
-  return overlay(seen, { ...known, whyUnread: seen.whyUnread });
+/** Errors of the link are left out, because a new disk would not cure them. */
+const damageCounts = ["mediaErrors", "reallocatedSectors", "pendingSectors"] as const;
+
+/** The collector forgets all at a boot, so only this record shows that a count grows. */
+function updated(known: Disk | undefined, seen: Disk, nowMs: number): Disk {
+  if (known === undefined || known.health === null) return seen;
+  const before = known.health;
+  const { grownMs: _, ...health } = seen.health ?? before;
+  const hasGrown = damageCounts.some((name) => (health[name] ?? 0) > (before[name] ?? Infinity));
+  const grownMs = hasGrown ? nowMs : (before.grownMs ?? -Infinity);
+  const disk = seen.health === null ? overlay(seen, { ...known, whyUnread: seen.whyUnread }) : seen;
+  return { ...disk, health: Math.abs(nowMs - grownMs) < growthDays * 86_400_000 ? { ...health, grownMs } : health };
 }
 
 const gone = (disk: Disk, nowMs: number): Disk => ({ ...disk, goneMs: disk.goneMs || nowMs, whyUnread: "the kernel has lost the disk" });
@@ -30,7 +40,7 @@ const gone = (disk: Disk, nowMs: number): Disk => ({ ...disk, goneMs: disk.goneM
 export function followDisks(known: readonly Disk[], machine: readonly Disk[], nowMs: number): Disk[] {
   return known.map((disk) => {
     const seen = twinOf(disk, machine);
-    return seen === undefined ? gone(disk, nowMs) : updated(disk, seen);
+    return seen === undefined ? gone(disk, nowMs) : updated(disk, seen, nowMs);
   });
 }
 
@@ -50,5 +60,5 @@ export function joinDisks(known: readonly Disk[], below: readonly Disk[], machin
   const dead = lackingDisks(lackingDisks(known, seen), machine).map((disk) => gone(disk, nowMs));
   const isReplaced = lackingDisks(seen, known).length >= dead.length;
   const kept = isReplaced ? [] : dead.filter(({ goneMs }) => nowMs - goneMs < keptMs);
-  return [...seen.map((disk) => updated(twinOf(disk, known), disk)), ...kept].slice(0, disksPerDriveMax);
+  return [...seen.map((disk) => updated(twinOf(disk, known), disk, nowMs)), ...kept].slice(0, disksPerDriveMax);
 }

@@ -10,12 +10,13 @@ const of = (protocol: string, passed: boolean) => ({
   smart_status: { passed },
   temperature: { current: 41 },
 });
-const nvme = (bits: number) => ({
+const nvme = (bits: number, errorCount = 2) => ({
   ...of("NVMe", bits === 0),
-  nvme_smart_health_information_log: { critical_warning: bits, percentage_used: 103, media_errors: 2 },
+  nvme_smart_health_information_log: { critical_warning: bits, percentage_used: 103, media_errors: errorCount },
 });
 const ata = (passed: boolean, ...table: object[]) => ({ ...of("ATA", passed), ata_smart_attributes: { table } });
 const crossed = (name: string, prefailure: boolean, when = "now") => ({ name, when_failed: when, flags: { prefailure } });
+const wd = (value: number, raw: number) => ({ id: 230, name: "Media_Wearout_Indicator", value, raw: { value: raw } });
 const sas = (asc: number, ascq: number) => ({
   ...of("SCSI", false),
   smart_status: { passed: false, scsi: { asc, ascq, ie_string: "FAILURE PREDICTED" } },
@@ -37,6 +38,14 @@ const cases: [string, object, object][] = [
   ["SATA flash", ata(true, { name: "Wear_Leveling_Count", value: 93 }), { wearPercent: 7 }],
   ["failing SAS", sas(0x5d, 1), { failure: "FAILURE PREDICTED", isHot: false, mediaErrors: 3, reallocatedSectors: 9, wearPercent: 4 }],
   ["hot SAS", sas(0x0b, 1), { failure: "", isHot: true }],
+  ["SAS with a failed self-test", sas(0x0b, 3), { failure: "", isHot: false, warning: "its self-test has failed" }],
+  ["SAS with an unknown warning", sas(0x0b, 0x14), { failure: "", warning: "sense code 0x0b, qualifier 0x14" }],
+  ["worn NVMe", nvme(4, 0), { failure: "", wearPercent: 103 }],
+  ["worn NVMe with errors", nvme(4), { failure: "its reliability is degraded" }],
+  ["worn NVMe without spare blocks", nvme(5, 0), { failure: "its spare blocks run out" }],
+  ["WD that counts upwards", ata(true, wd(1, 0x01_2f_00_14_01_2f)), { wearPercent: 1 }],
+  ["WD that stays at 100", ata(true, wd(100, 0x0b_4d_05_50_0b_4d)), { wearPercent: 11 }],
+  ["Intel with the same name", ata(true, { id: 233, name: "Media_Wearout_Indicator", value: 99 }), { wearPercent: 1 }],
 ];
 
 test.each(cases)("%s", (_, output, health) => expect(parse(output).health).toMatchObject(health));

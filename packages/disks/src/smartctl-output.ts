@@ -14,32 +14,57 @@ type Found = Partial<Record<keyof DiskHealth, unknown>>;
 export const asleepCode = 3;
 export const asleepText = "the disk sleeps";
 const failedCheck = "its own health check has failed";
-const nvmeHeatBit = 2;
+const [nvmeHeatBit, nvmeReliabilityBit] = [2, 4];
 const nvmeFailures: readonly (readonly [bit: number, text: string])[] = [
   [1, "its spare blocks run out"],
-  [4, "its reliability is degraded"],
+  [nvmeReliabilityBit, "its reliability is degraded"],
   [8, "it has become read only"],
   [16, "its protection against power loss has failed"],
   [32, "its persistent memory is unreliable"],
 ];
 /** Their value falls from 100. Makers use the same numbers for other things, so names decide. */
 const lifeLeftNames = /^(?:Wear_Leveling_Count|Media_Wearout_Indicator|SSD_Life_Left|Percent_Lifetime_Remain)$/;
+/** Under one of these names, WD and SanDisk count upwards in this attribute. */
+const wearId = 230;
 /** The additional sense code of warnings, and its qualifiers about temperatures. */
 const scsiWarning = 0x0b;
 const scsiHeatQualifiers: readonly unknown[] = [0x01, 0x0a, 0x0b, 0x0c, 0x0d];
+/** It only says that new statistics are there. */
+const scsiStatisticsQualifier = 0x09;
+const scsiWarnings: ReadonlyMap<unknown, string> = new Map([
+  [0x02, "its enclosure is degraded"],
+  [0x03, "its self-test has failed"],
+  [0x04, "its scan has found a bad sector"],
+  [0x05, "its scan has found a bad sector"],
+  [0x06, "its cache no longer survives a power cut"],
+  [0x07, "the power for its cache is degraded"],
+  [0x08, "it expects a loss of power"],
+]);
 
 const hasFailed = (output: unknown): boolean => at(output, "smart_status", "passed") === false;
 
 function ofNvme(output: unknown): Found {
   const log = at(output, "nvme_smart_health_information_log");
   const bits = integerOf(at(log, "critical_warning") ?? at(output, "smart_status", "nvme", "value"), 255) ?? 0;
-  const texts = nvmeFailures.flatMap(([bit, text]) => ((bits & bit) === 0 ? [] : text));
+  // Many disks doubt their reliability as soon as their rated endurance is used up.
+  const isOnlyWorn = (integerOf(at(log, "percentage_used")) ?? 0) >= 100 && at(log, "media_errors") === 0;
+  const failureBits = bits & ~nvmeHeatBit & ~(isOnlyWorn ? nvmeReliabilityBit : 0);
+  const texts = nvmeFailures.flatMap(([bit, text]) => ((failureBits & bit) === 0 ? [] : text));
   return {
-    failure: texts.join(", and ") || (hasFailed(output) && bits !== nvmeHeatBit ? failedCheck : ""),
+    failure: texts.join(", and ") || (hasFailed(output) && (bits === 0 || failureBits !== 0) ? failedCheck : ""),
     isHot: (bits & nvmeHeatBit) !== 0,
     wearPercent: at(log, "percentage_used"),
     mediaErrors: at(log, "media_errors"),
   };
+}
+
+function wearOf(row: unknown): number | undefined {
+  const value = integerOf(at(row, "value"), 100);
+  if (value === undefined) return undefined;
+  if (at(row, "id") !== wearId) return 100 - value;
+  // Some models keep the value at 100, or let it fall. All have the percentage in this raw byte.
+  const raw = integerOf(at(row, "raw", "value"));
+  return raw === undefined ? undefined : Math.floor(raw / 256) % 256;
 }
 
 function ofAta(output: unknown): Found {
@@ -54,11 +79,10 @@ function ofAta(output: unknown): Found {
   const texts = other.filter(isPrefailure).map((row) => `${nameOf(row)} has reached its threshold`);
   const statistics = listOf(at(output, "ata_device_statistics", "pages")).flatMap((page) => listOf(at(page, "table")));
   const endurance = statistics.find((row) => nameOf(row) === "Percentage Used Endurance Indicator");
-  const leftPercent = integerOf(at(named(lifeLeftNames), "value"), 100);
   return {
     failure: texts.join(", and ") || (hasFailed(output) && !heat.some(isPrefailure) ? failedCheck : ""),
     isHot: heat.length > 0,
-    wearPercent: at(endurance, "value") ?? (leftPercent === undefined ? undefined : 100 - leftPercent),
+    wearPercent: at(endurance, "value") ?? wearOf(named(lifeLeftNames)),
     mediaErrors: count(/^(?:Reported_Uncorrect|Uncorrectable_Error_Cnt|Offline_Uncorrectable)$/),
     reallocatedSectors: count(/^(?:Reallocated_Sector_Ct|Reallocate_NAND_Blk_Cnt|Retired_Block_Count)$/),
     pendingSectors: count(/^(?:Current_Pending_Sector|Pending_Sector_Count)$/),
@@ -69,12 +93,16 @@ function ofAta(output: unknown): Found {
 function ofScsi(output: unknown): Found {
   const sense = at(output, "smart_status", "scsi");
   const isWarning = at(sense, "asc") === scsiWarning;
+  const qualifier = integerOf(at(sense, "ascq"), 255) ?? 0;
+  const isHot = isWarning && scsiHeatQualifiers.includes(qualifier);
+  const isOther = isWarning && !isHot && qualifier !== scsiStatisticsQualifier;
   const counts = ["read", "write", "verify"].flatMap(
     (kind) => integerOf(at(output, "scsi_error_counter_log", kind, "total_uncorrected_errors")) ?? [],
   );
   return {
     failure: hasFailed(output) && !isWarning ? plainText(at(sense, "ie_string")) || failedCheck : "",
-    isHot: isWarning && scsiHeatQualifiers.includes(at(sense, "ascq")),
+    isHot,
+    warning: isOther ? (scsiWarnings.get(qualifier) ?? `sense code 0x0b, qualifier 0x${qualifier.toString(16)}`) : "",
     wearPercent: at(output, "scsi_percentage_used_endurance_indicator"),
     mediaErrors: counts.length === 0 ? undefined : counts.reduce((sum, count) => sum + count),
     reallocatedSectors: at(output, "scsi_grown_defect_list"),

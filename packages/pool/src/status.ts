@@ -1,7 +1,7 @@
 /** The health of a pool: what is missing, what is at risk, and what to do about it. */
 import { readdir } from "node:fs/promises";
 import type { Disk } from "@cfs/api";
-import { diskSuffix, isFailing, retiredDisks } from "@cfs/api/disk-texts";
+import { diskSuffix, isFailing, retiredDisks, warningText } from "@cfs/api/disk-texts";
 import { formatCount, formatDuration, type Name, type WorkWait } from "@cfs/core";
 import type { Body } from "./catalog/body.ts";
 import type { Drive } from "./drives/drive.ts";
@@ -122,14 +122,16 @@ function problemOf({ drives }: Store, { name, role, path, state, behind, disks }
 }
 
 /** Once the drive is missing, that is its problem. */
-function failureOf({ name, state, disks = [] }: DriveStatus): Words[] {
-  const bad = state === "missing" ? [] : disks.filter(isFailing);
-  if (bad.length === 0) return [];
+function failureOf({ name, state, disks = [] }: DriveStatus): (readonly [code: string, ...Words])[] {
+  const [bad, weak] = [disks.filter(isFailing), disks.find(warningText)];
+  if (state === "missing") return [];
   const [which, next] =
     disks.length > 1
       ? ["a", "Replace that disk in its array or volume group"]
       : ["the", `Mount a new disk, then run: cfs pool replace ${name} DIR`];
-  return [[`${which} disk of ${name} announces its failure: ${bad[0]?.health?.failure}${diskSuffix(bad)}`, next]];
+  if (bad.length > 0)
+    return [["pool-disk", `${which} disk of ${name} announces its failure: ${bad[0]?.health?.failure}${diskSuffix(bad)}`, next]];
+  return weak === undefined ? [] : [["pool-disk-degrading", `${which} disk of ${name} ${warningText(weak)}${diskSuffix([weak])}`, next]];
 }
 
 /** A replacement still reads from the old disk while its drive is rebuilding. */
@@ -193,11 +195,16 @@ export function withAdvice({ text, advice }: Pick<PoolProblem, "text" | "advice"
   return advice === "" ? text : `${text}. ${advice}`;
 }
 
-interface Judgement extends Pick<PoolStatus, "drives" | "tolerance"> {
+export interface Judgement extends Pick<PoolStatus, "drives" | "tolerance"> {
   readonly problems: readonly PoolProblem[];
 }
 
 const criticalCodes: readonly string[] = ["pool-unreadable", "pool-read-only"];
+
+/** How many more drives may fail, as people are told. */
+export function spareCountOf({ tolerance, drives }: Judgement): number {
+  return Math.max(0, tolerance - Number(drives.some(({ state }) => state === "damaged")));
+}
 
 /** It reads no drive. */
 export async function poolProblems(store: Store, running: Pick<Running, "commits" | "job" | "waits"> | null): Promise<Judgement> {
@@ -210,7 +217,7 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
   const add = (code: string, subject: string, text: string, advice = ""): void =>
     void problems.push({ code, subject, text, advice, isCritical: criticalCodes.includes(code) });
   for (const drive of drives) for (const words of problemOf(store, drive)) add("pool-drive", drive.name, ...words);
-  for (const drive of drives) for (const words of failureOf(drive)) add("pool-disk", drive.name, ...words);
+  for (const drive of drives) for (const [code, ...words] of failureOf(drive)) add(code, drive.name, ...words);
   const absent =
     tolerance < 0 ? [...catalog.bodies.values()].filter((body) => body.ino !== 0 && body.usedBytes > 0 && !store.drives.have(body)) : [];
   if (absent.length > 0)
@@ -261,7 +268,8 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
 export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
   const { catalog, content } = store;
   await store.disks.look();
-  const { drives, tolerance, problems: found } = await poolProblems(store, running);
+  const judgement = await poolProblems(store, running);
+  const { drives, tolerance, problems: found } = judgement;
   const [problems, failure] = [found.map(withAdvice), running?.commits.failure ?? null];
   if (running === null && catalog.header.isInUse) problems.push(await interruption(store));
   const { bytes = 0, ms = 0 } = running?.commits.lag ?? {};
@@ -271,7 +279,7 @@ export async function poolStatus(store: Store, running: Running | null): Promise
     mountpoint: running?.mountpoint ?? null,
     pid: running === null ? null : process.pid,
     hasPassthrough: running?.hasPassthrough ?? false,
-    tolerance: Math.max(0, tolerance - Number(drives.some(({ state }) => state === "damaged"))),
+    tolerance: spareCountOf(judgement),
     lag: { bytes, seconds: Math.round(ms) / 1000, secondsMax: Math.round(running?.commits.lagMsMax ?? 0) / 1000 },
     drives,
     content: content.files.map(({ path, problem }) => ({

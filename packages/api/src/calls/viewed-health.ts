@@ -16,7 +16,7 @@ const plainKinds = words(`
   no-majority drives-silent data-unreadable no-drive space-full reserve-used no-coordinator server-down server-behind server-silent
   server-loses-packets
   drive-lost drive-suspect drive-full space-low data-degraded data-at-risk no-spare-server no-redundancy scrub-overdue replica-differs
-  safety-or-space space-unmatched drive-failing drive-hot drive-worn drive-retired disks-unwatched
+  safety-or-space space-unmatched drive-failing drive-degrading drive-hot drive-worn drive-retired disks-unwatched
   writers-wait class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io

@@ -10,6 +10,7 @@ const styles: Readonly<Record<ReturnType<typeof conditionOf>, Style>> = {
   unknown: "dim",
   worn: "yellow",
   hot: "yellow",
+  degrading: "yellow",
   failing: "red",
   gone: "red",
 };

@@ -1,6 +1,6 @@
 /** The reasons of the verdict that come from what disks say about themselves. Pure. */
 import type { Disk, Drive, NodeDisks, Reason } from "@cfs/api";
-import { collectorAdvice, diskSuffix, isFailing, retiredDisks, unwatchedText, wearText } from "@cfs/api/disk-texts";
+import { collectorAdvice, diskSuffix, isFailing, retiredDisks, unwatchedText, warningText, wearText } from "@cfs/api/disk-texts";
 import type { AutoDrain, ClusterDrives, NodeReports } from "@cfs/cluster";
 import { driveName } from "@cfs/drives";
 import type { Member } from "@cfs/drives";
@@ -51,10 +51,13 @@ export function diskReasons(drives: readonly DiskFacts[], leftDrives: readonly N
     const { driveId: subject, disks = [], state } = drive;
     const present = state === "DRIVE_FAILED" || state === "DRIVE_MISSING" ? [] : disks.filter(({ goneMs }) => goneMs === 0);
     const [bad, heated, old] = [disks.filter(isFailing), present.filter(({ health }) => health?.isHot), present.find(wearText)];
+    const weak = present.find(warningText);
     if (bad.length > 0)
       failing.push(
         reason("drive-failing", said(drive, `announces its failure: ${bad[0]?.health?.failure}`, bad), { subject, ...cureOf(drive) }),
       );
+    else if (weak !== undefined)
+      failing.push(reason("drive-degrading", said(drive, warningText(weak), [weak]), { subject, ...cureOf(drive) }));
     else if (old !== undefined)
       worn.push(reason("drive-worn", said(drive, wearText(old), [old]), { subject, advice: "plan its replacement" }));
     if (heated.length > 0)

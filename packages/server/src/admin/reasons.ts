@@ -38,7 +38,7 @@ export type ReasonCode =
   | "server-loses-packets"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "scrub-overdue" | "domain-down" | "drive-failing" | "drive-hot" | "drive-worn" | "drive-retired" | "disks-unwatched"
-  | "replica-differs" | "numbers-low" | "writers-wait"
+  | "drive-degrading" | "replica-differs" | "numbers-low" | "writers-wait"
   | "time-jumped" | "clock-wrong" | "notice-fails" | "notices-not-restored"
   | "setting-unmet" | "class-full" | "moving" | "move-blocked" | "auto-saves" | "safety-or-space" | "space-unmatched"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "worker-stuck" | "tier" | "schedule"
@@ -151,6 +151,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "drive-failing": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no failing disk any more", "DRIVE_SUSPECT")) },
   "drive-hot": { level: "warning", page: announces, command: disks, story: sudden(driveEnd("has no hot disk any more", "DRIVE_SUSPECT")) },
   "disks-unwatched": { level: "warning", page: "disks.md#when-the-collector-stops", command: collectorCommand, story: sudden("the disks are checked again, or their check was switched off") },
+  "drive-degrading": { level: "warning", page: announces, command: disks, story: { ...sudden(driveEnd("has no degrading disk any more", "DRIVE_SUSPECT")), isReplacedBy: (other, subject) => other.code === "drive-failing" && other.subject === subject } },
   "drive-worn": { level: "note", page: announces, command: disks },
   "drive-retired": { level: "note", page: "disks.md#find-the-disk", command: disks },
   "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },
