@@ -10,7 +10,7 @@ import type { CfsError } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { lookMs, Notifier } from "@cfs/notices";
 import type { NewTarget } from "@cfs/notices";
-import { hookTarget, MailServer } from "@cfs/notices/testing";
+import { hookTarget, MailServer, someStanding } from "@cfs/notices/testing";
 import { freePort } from "@cfs/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -18,7 +18,7 @@ const clock = new ManualClock();
 const source = { name: "one", sender: "server 1", dashboard: "https://cfs.test", statusCommand: "status" };
 const name = "ü\r\nBcc: x@example.org\r\n.\r\n<!channel> *b* & =?utf-8?q?=0A?=";
 const shown = String.raw`ü\r\nBcc: x@example.org\r\n.\r\n<!channel> *b* & =?utf-8?q?=0A?=`;
-const title = `[cfs one] critical: ${shown.replace("=?", "= ?")}`;
+const title = `[cfs one] critical: n1 | all files are readable | may fail now: 1 drive | ${shown.replace("=?", "= ?")}`;
 
 const newNotifier = (): Notifier => new Notifier({ clock, logger: silentLogger, source: () => source, keep: async () => undefined });
 
@@ -28,7 +28,13 @@ async function report(target: NewTarget, texts: readonly string[] = [name]): Pro
   const rest = { code: "c", level: "critical", consequences: [], advice: "", command: "", manual: "", page: "servers" } as const;
   for (let look = 0; look < 8; look++) {
     clock.advance(lookMs);
-    notifier.look({ findings: texts.map((text) => ({ ...rest, subject: text, text })), endOf: () => "", isWell: false, isServing: true });
+    notifier.look({
+      standing: someStanding,
+      findings: texts.map((text) => ({ ...rest, subject: text, text })),
+      endOf: () => "",
+      isWell: false,
+      isServing: true,
+    });
     await notifier.whenIdle();
   }
 }
@@ -61,7 +67,8 @@ test.each(["smtps", "smtp", "smtp+plain"] as const)("a name stays text in a mail
   await using server = await MailServer.listen(scheme);
   await report(mailTo(server));
   expect(server.mails).toMatchObject([{}, { subject: title, isSecure: scheme !== "smtp+plain", to: [{ address: "ops@example.org" }] }]);
-  expect(server.mails[1]?.text?.split("\n")[0]).toBe(`critical: ${shown}`);
+  expect(server.mails[1]?.text?.split("\n")[4]).toBe(`critical: ${shown}`);
+  expect(server.mails[1]?.greeting).toMatch(/^[a-z\d-]+(?:\.[a-z\d-]+)+$/);
 });
 
 test("each mistake with a mail server is refused with its cause", async () => {
@@ -84,6 +91,36 @@ test("each mistake with a mail server is refused with its cause", async () => {
   ];
   for (const [target, cause] of cases) expect.soft(await refusal(target)).toMatch(cause);
   expect(plain.mails).toEqual([]);
+});
+
+test("a mail server gets a token of OAuth, and no refusal shows it or the secret", async () => {
+  await using server = await MailServer.listen("smtp");
+  let token = server.token;
+  const tokens = createServer({ key: server.pem, cert: server.ca }, (request, response) => {
+    const answer = (text: string): void => {
+      const isRight = text.startsWith("grant_type=client_credentials&client_id=app&client_secret=hidden&scope=https%3A%2F%2Foutlook.");
+      const wrong = { error: "invalid_client", error_description: `AADSTS7000215: ${text}` };
+      response.writeHead(isRight ? 200 : 401).end(JSON.stringify(isRight ? { access_token: token } : wrong));
+    };
+    textOf(request).then(answer, () => response.destroy());
+  });
+  const key = { oauthUrl: `https://127.0.0.1:${await portOf(tokens)}/token`, oauthClient: "app", password: "hidden" };
+  await report(mailTo(server, key));
+  expect(server.mails).toMatchObject([{}, { subject: title }]);
+  expect(await refusal(mailTo(server, { ...key, password: "hidden2" }))).toContain("no token (status 401, invalid_client, AADSTS7000215)");
+  expect(await refusal(mailTo(server, { ...key, oauthClient: "" }))).toContain("give --oauth-url, --oauth-client and");
+  expect(await refusal(mailTo(server, { ...key, oauthUrl: key.oauthUrl.replace("https", "http") }))).toContain("the URL for tokens");
+  token = "hidden-and-wrong";
+  expect(await refusal(mailTo(server, key))).toContain("refuses the token");
+});
+
+test.each([
+  ["OK (not found)", "check the URL"],
+  ["OK (rate limited)", "try again later"],
+])("a heartbeat that gets %j with the status 200 has failed", async (answer, next) => {
+  await using keys = await MailServer.listen();
+  const port = await portOf(createServer({ key: keys.pem, cert: keys.ca }, (_, response) => response.end(answer)));
+  expect(await refusal(hookTarget("a", "heartbeat", { url: `https://127.0.0.1:${port}/hidden`, ca: keys.ca }))).toContain(next);
 });
 
 test.each(["smtp", "smtps", "http"])("a silent receiver of %s has a deadline", async (scheme) => {
@@ -131,6 +168,12 @@ test("each kind of webhook gets its form, and no refusal shows the URL", async (
   expect(last.headers).toMatchObject({ authorization: "Bearer p", "x-title": encoded, "x-priority": "5", "x-click": link });
   await report(hook("ntfy"), long);
   expect(Buffer.byteLength(body)).toBeLessThan(4_096);
+  await report(hook("teams"));
+  const card = { type: "AdaptiveCard", actions: [{ url: link }] };
+  expect(JSON.parse(body)).toMatchObject({ attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", content: card }] });
+  expect(body).toContain(`{"type":"TextRun","text":${JSON.stringify(title)}`);
+  await report(hook("teams"), long);
+  expect(Buffer.byteLength(body)).toBeLessThan(28_000);
   await report(hook("heartbeat"));
   expect([last.method, last.url, body]).toEqual(["GET", "/hidden", ""]);
 

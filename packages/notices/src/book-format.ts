@@ -8,7 +8,7 @@
  */
 import { CfsError } from "@cfs/core";
 import { kinds } from "./book.ts";
-import type { Book, Route, Target, Trouble } from "./book.ts";
+import type { Book, OauthClient, Route, Target, Trouble } from "./book.ts";
 
 const format = 1;
 export const noticesFormat: number = format;
@@ -39,7 +39,18 @@ function record<Shape = Record<string, unknown>>(fields: Readonly<Record<keyof N
     typeof value === "object" && value !== null && checks.every(([name, check]) => check((value as Record<string, unknown>)[name]));
 }
 
-const route = record<Route>({ url: text, user: text, password: text, from: text, to: list(text), ca: text, dashboard: text });
+const absent = among(undefined);
+const route = record<Route>({
+  url: text,
+  user: text,
+  password: text,
+  from: text,
+  to: list(text),
+  ca: text,
+  dashboard: text,
+  form: either(text, absent),
+  oauth: either(record<OauthClient>({ url: text, id: text, scope: text }), absent),
+});
 const target = record<Target>({
   key: text,
   stamp: count,
@@ -62,6 +73,7 @@ const trouble = record<Trouble>({
   manual: text,
   page: text,
   beganMs: count,
+  raisedMs: either(count, absent),
   end: either(record({ timeMs: count, text }), among(null)),
   returnCount: count,
   sentTo: list(count),

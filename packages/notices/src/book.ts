@@ -20,6 +20,17 @@ export interface Route {
   readonly ca: string;
   /** What links begin with. Empty: the address of the server that sends. */
   readonly dashboard: string;
+  /** Of the kind `json`. A new kind would make the book unreadable for older releases. */
+  readonly form?: "teams";
+  /** With it, the password is the secret of this client. */
+  readonly oauth?: OauthClient;
+}
+
+export interface OauthClient {
+  /** Where it gets tokens. */
+  readonly url: string;
+  readonly id: string;
+  readonly scope: string;
 }
 
 interface Stamped {
@@ -65,6 +76,8 @@ export interface Account {
 
 export interface Trouble extends Stamped, Account {
   readonly beganMs: number;
+  /** When it last became news. Older releases leave it out. */
+  readonly raisedMs?: number;
   /** Null while it lasts. The text may be empty. */
   readonly end: { readonly timeMs: number; readonly text: string } | null;
   /** How often in a row it has come back soon after its end. */

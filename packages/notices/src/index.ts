@@ -11,4 +11,4 @@ export { addNoticeMetrics } from "./notice-metrics.ts";
 export { failingCode, lookMs, Notifier } from "./notifier.ts";
 export type { Send, TargetState } from "./notifier.ts";
 export { Sealer } from "./sealer.ts";
-export type { Finding, View } from "./trouble-watch.ts";
+export type { Finding, Standing, View } from "./trouble-watch.ts";

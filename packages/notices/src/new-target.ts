@@ -10,20 +10,24 @@ import { kinds } from "./book.ts";
 import type { Kind, Route } from "./book.ts";
 import { lineOf } from "./trouble-watch.ts";
 
+type OauthWords = { readonly [Name in "oauthUrl" | "oauthClient" | "oauthScope"]?: string | undefined };
+
 /** As NoticeAddRequest in notices.proto. */
 export interface NewTarget extends Pick<Route, "to" | "from"> {
   readonly name: string;
   /** Empty: a webhook, whose host decides the format. */
   readonly kind: string;
-  readonly key?: Pick<Route, "url" | "user" | "password" | "dashboard" | "ca"> | null | undefined;
+  readonly key?: (Pick<Route, "url" | "user" | "password" | "dashboard" | "ca"> & OauthWords) | null | undefined;
   readonly replaces: boolean;
 }
 
 export const smtpPorts: Readonly<Record<string, number>> = { "smtps:": 465, "smtp:": 587, "smtp+plain:": 25 };
-const kindByHost: ReadonlyMap<string, Kind> = new Map([
-  ["hooks.slack.com", "slack"],
-  ["ntfy.sh", "ntfy"],
-]);
+const wordByHost: readonly (readonly [host: RegExp, word: string])[] = [
+  [/^hooks\.slack\.com$/, "slack"],
+  [/^ntfy\.sh$/, "ntfy"],
+  [/\.api\.powerplatform\.com$/, "teams"],
+];
+const microsoftScope = "https://outlook.office365.com/.default";
 const recipientsMax = 20;
 
 function refuse(text: string, next: string): never {
@@ -76,6 +80,16 @@ function dashboardOf(text: string): string {
   return text === "" ? "" : urlOf(text, "the dashboard", ["https:", "http:"], "https://cfs.example.org:9401").origin;
 }
 
+function oauthOf({ oauthUrl = "", oauthClient = "", oauthScope = "" }: OauthWords, kind: Kind, password: string): Pick<Route, "oauth"> {
+  if (oauthUrl + oauthClient + oauthScope === "") return {};
+  if (kind !== "mail") refuse("only a mail server takes OAuth", "leave its options out");
+  if ([oauthUrl, oauthClient.trim(), password].includes(""))
+    refuse("OAuth needs a URL for tokens, a client and its secret", "give --oauth-url, --oauth-client and --password-file");
+  const url = urlOf(oauthUrl, "the URL for tokens", ["https:"], "https://login.microsoftonline.com/TENANT/oauth2/v2.0/token");
+  const [id, scope] = [oneLine(oauthClient.trim(), "the client", 320), oneLine(oauthScope.trim(), "the scope", 2_048)];
+  return { oauth: { url: url.href, id, scope: scope || microsoftScope } };
+}
+
 export interface CheckedTarget {
   readonly kind: Kind;
   readonly shown: string;
@@ -103,12 +117,14 @@ export function checkedTarget({ name, kind: word, key, to, from }: NewTarget): C
     word === "mail"
       ? urlOf(key?.url ?? "", "the mail server", Object.keys(smtpPorts), "smtps://mail.example.org")
       : urlOf(key?.url ?? "", "the address", ["https:", "http:"], "https://hooks.example.org/cfs");
-  const kind = word === "" ? (kindByHost.get(url.hostname) ?? "json") : kinds.find((one) => one === word);
-  if (kind === undefined) refuse("this kind of target is not known", `use one of: ${kinds.join(", ")}`);
+  const meant = word || (wordByHost.find(([host]) => host.test(url.hostname))?.[1] ?? "json");
+  const kind = meant === "teams" ? "json" : kinds.find((one) => one === meant);
+  if (kind === undefined) refuse("this kind of target is not known", `use one of: ${kinds.join(", ")}, teams`);
   const user = oneLine(key?.user || decoded(url.username), "the user", 320);
   const password = oneLine(key?.password || decoded(url.password), "the password", 2_048);
   [url.username, url.password] = ["", ""];
-  const route = { url: url.href, user, password, to, from, ca: caOf(key?.ca ?? ""), dashboard: dashboardOf(key?.dashboard ?? "") };
+  const more = { ...oauthOf(key ?? {}, kind, password), ...(meant === "teams" && ({ form: "teams" } as const)) };
+  const route = { url: url.href, user, password, to, from, ca: caOf(key?.ca ?? ""), dashboard: dashboardOf(key?.dashboard ?? ""), ...more };
   if (kind === "mail") return mailTarget(url, route);
   if (to.length > 0 || from !== "") refuse("only a mail has a sender and recipients", "leave them out");
   if (user === "" && /[^!-~]/.test(password)) refuse("a token has only ASCII characters, and no blank", "for a password, also give --user");

@@ -4,7 +4,7 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { decodeBook, encodeBook } from "./book-format.ts";
 import { failingCode, lookMs, Notifier } from "./notifier.ts";
-import { hookTarget, Inbox } from "./testing/inbox.ts";
+import { hookTarget, Inbox, someStanding } from "./testing/inbox.ts";
 import type { Finding } from "./trouble-watch.ts";
 
 const source = { name: "one", sender: "server 1", dashboard: "", statusCommand: "status" };
@@ -45,7 +45,7 @@ class Bed {
   async see(seconds: number, ...findings: Finding[]): Promise<string[]> {
     for (let ms = 0; ms < seconds * 1000; ms += lookMs) {
       this.clock.advance(lookMs);
-      this.notifier.look({ findings, endOf: () => "", isWell: findings.length === 0, isServing: this.isServing });
+      this.notifier.look({ standing: someStanding, findings, endOf: () => "", isWell: findings.length === 0, isServing: this.isServing });
       await this.notifier.whenIdle();
     }
     return this.inbox.take();
@@ -62,6 +62,24 @@ test("a cause is sent when it has lasted, when it gets critical, and when it has
   expect(bed.inbox.messages.at(-1)?.text).toContain("Not ended yet:\n  warning: b");
   expect(await bed.see(100, fault("c", { isPassing: true }))).toEqual([]);
   expect(await bed.see(60)).toEqual(["all is well"]);
+});
+
+test("critical causes are repeated daily in one message, and warnings never", async () => {
+  const bed = await Bed.with();
+  const [warning, one, other] = [fault("a"), fault("x", { level: "critical" }), fault("y", { level: "critical" })];
+  await bed.see(3_600, warning, one);
+  await bed.see(60, warning, one, other);
+  expect(await bed.see(22 * 3_600, warning, one, other)).toEqual([]);
+  expect(await bed.see(3 * 3_600, warning, { ...one, text: "worse" }, other)).toEqual(["2 changes; critical: worse"]);
+  expect(await bed.see(25 * 3_600, warning, fault("x"), fault("y"))).toEqual([]);
+});
+
+test("a critical trouble in the book of an earlier release is repeated too", async () => {
+  const [old, bed] = [await Bed.with(), new Bed()];
+  await old.see(60, fault("x", { level: "critical" }));
+  bed.notifier.merge(decodeBook(encodeBook(old.notifier.book).replace(/"raisedMs":\s*\d+,/, "")));
+  expect(bed.notifier.book.troubles.rows[0]).not.toHaveProperty("raisedMs");
+  expect(await bed.see(25 * 3_600, fault("x", { level: "critical" }))).toEqual(["critical: x"]);
 });
 
 test.each([

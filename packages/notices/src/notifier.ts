@@ -38,7 +38,7 @@ export interface NotifierParts {
 /** As NoticeTarget in notices.proto. */
 export interface TargetState {
   readonly name: string;
-  readonly kind: Kind;
+  readonly kind: Kind | "teams";
   readonly address: string;
   readonly sentMs: number;
   readonly error: string;
@@ -110,7 +110,7 @@ export class Notifier {
       const sentMs = Math.max(outcome.sentMs, this.#paces.get(id)?.sentWallMs ?? 0);
       return {
         name,
-        kind,
+        kind: (typeof route === "object" ? route?.form : undefined) ?? kind,
         address,
         sentMs,
         error: isBlank(target) ? notRestored : typeof route === "string" ? lostKey : outcome.error,
@@ -197,7 +197,7 @@ export class Notifier {
       const isUrgent = news.some(({ key, level, end }) => (level === "critical" || urgentKeys.has(key)) && end === null);
       const isDue = target.kind === "heartbeat" ? view.isServing && pace.mayBeat(nowMs) : news.length > 0 && pace.maySend(nowMs, isUrgent);
       if (!isDue) continue;
-      const delivery = target.kind === "heartbeat" ? this.#beat(target, pace) : this.#deliver(target, pace, news, view.isWell);
+      const delivery = target.kind === "heartbeat" ? this.#beat(target, pace) : this.#deliver(target, pace, news, view);
       this.#running.set(
         target.id,
         delivery.finally(() => this.#running.delete(target.id)),
@@ -212,12 +212,12 @@ export class Notifier {
     if (isSent ? target.outcome.error !== "" : pace.failureCount > missedBeatsMax) this.#noteOutcome(target, isSent, error);
   }
 
-  async #deliver(target: Target, pace: Pace, news: readonly Trouble[], isWell: boolean): Promise<void> {
+  async #deliver(target: Target, pace: Pace, news: readonly Trouble[], view: View): Promise<void> {
     const { keep, clock, logger } = this.#parts;
     const others = openTroubles(this.#book).filter((one) => !news.includes(one) && concerns(target, one));
     // Whoever takes over must know what has begun, or its end would never be reported.
     await keep();
-    const { isSent, error } = await this.#send(target, (source) => messageOf(source, target.id, news, others, isWell));
+    const { isSent, error } = await this.#send(target, (source) => messageOf(source, target.id, news, others, view));
     pace.note(clock, isSent);
     if (isSent) {
       logger.info("a notice was sent", { target: target.key, changes: news.length });

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
+import { hostname as ownHostname } from "node:os";
 import type { CfsError, Clock } from "@cfs/core";
 import { allowedLookup, linkLocalRefusal, trustIn } from "@cfs/rpc/outside";
 import { createTransport } from "nodemailer";
@@ -9,6 +10,7 @@ import type { Route } from "./book.ts";
 import { connectionFailure, deliveryMs, failure, textOf } from "./failure.ts";
 import type { Message } from "./message.ts";
 import { smtpPorts } from "./new-target.ts";
+import { oauthToken } from "./oauth-token.ts";
 
 interface SmtpError {
   readonly code?: string;
@@ -18,10 +20,21 @@ interface SmtpError {
   readonly recipient?: string;
 }
 
+/** What XOAUTH2 sends. */
+const bearerLine = (user: string, token: string): string => `user=${user}\u0001auth=Bearer ${token}\u0001\u0001`;
+
+/** For a host without a domain, nodemailer would say [127.0.0.1], which Google's relay refuses. */
+export function greetingName(host: string, from: string): string {
+  const labels = host.toLowerCase().match(/[a-z\d]+(?:-+[a-z\d]+)*/g) ?? [];
+  const [first = "localhost"] = labels;
+  if (first !== "localhost" && host.includes(".") && labels.length > 1) return labels.join(".");
+  return `${first === "localhost" ? "cfs" : first}.${from.split("@")[1]}`;
+}
+
 /** A server may quote what it has got. */
 function withoutPassword(text: string, { user, password }: Route): string {
   if (password === "") return text;
-  const encoded = [`\0${user}\0${password}`, password].map((one) => Buffer.from(one).toString("base64"));
+  const encoded = [`\0${user}\0${password}`, bearerLine(user, password), password].map((one) => Buffer.from(one).toString("base64"));
   return [...encoded, password].reduce((rest, form) => rest.replaceAll(form, "…"), text);
 }
 
@@ -31,7 +44,9 @@ function mailFailure(place: string, route: Route, reason: unknown): CfsError {
   if (responseCode === undefined) return connectionFailure(place, withoutPassword(textOf(reason), route));
   if (command === "STARTTLS") return refuses("STARTTLS", "use smtps://, or smtp+plain:// for a relay without TLS");
   if (responseCode < 500) return refuses("the mail for now", "try again later");
-  if (code === "EAUTH") return refuses("the user or the password", "check both; some providers need a password for apps");
+  if (code === "EAUTH" && route.oauth !== undefined) return refuses("the token", "check that the client may send as the mailbox in --user");
+  if (code === "EAUTH")
+    return refuses("the user or the password", "check both; some providers need a password for apps, and Microsoft 365 needs --oauth-url");
   if (responseCode === 530) return refuses("mail without a login", "give --user and --password-file");
   if (command === "MAIL FROM") return refuses(`the sender ${route.from}`, "name another one with --from");
   if (command === "RCPT TO") return refuses(`the recipient ${recipient}`, "check the address, and whether the server needs a login");
@@ -48,14 +63,16 @@ async function converse(
 ): Promise<readonly unknown[]> {
   const { user, password: pass, from, to, ca } = route;
   await once(connection, "connect");
+  const auth = route.oauth === undefined ? { user, pass } : ({ type: "OAuth2", user, accessToken: pass } as const);
   const transport = createTransport({
     connection,
+    name: greetingName(ownHostname(), from),
     host,
     secure: protocol === "smtps:",
     requireTLS: protocol === "smtp:",
     ignoreTLS: protocol === "smtp+plain:",
     tls: { secureContext: trustIn(ca) },
-    ...(user !== "" && { auth: { user, pass }, forceAuth: true }),
+    ...(user !== "" && { auth, forceAuth: true }),
   });
   const head = { messageId: `<${id}@${from.split("@")[1]}>`, headers: { "Auto-Submitted": "auto-generated" } };
   const sent = await transport.sendMail({
@@ -69,9 +86,10 @@ async function converse(
 }
 
 /** Resolves with an error if only some recipients have got it. */
-export async function sendMail(clock: Pick<Clock, "after">, route: Route, message: Message, signal: AbortSignal): Promise<CfsError | null> {
-  const { hostname, protocol, port: given } = new URL(route.url);
-  const [host, port] = [hostname.replaceAll(/[[\]]/g, ""), Number(given || smtpPorts[protocol])];
+export async function sendMail(clock: Pick<Clock, "after">, given: Route, message: Message, signal: AbortSignal): Promise<CfsError | null> {
+  const route = given.oauth === undefined ? given : { ...given, password: await oauthToken(clock, given.oauth, given, signal) };
+  const { hostname, protocol, port: named } = new URL(route.url);
+  const [host, port] = [hostname.replaceAll(/[[\]]/g, ""), Number(named || smtpPorts[protocol])];
   const refusal = linkLocalRefusal("a mail server", host);
   if (refusal !== null) throw refusal;
   // With a socket of its own, nodemailer would pass by the check of addresses and the deadline.

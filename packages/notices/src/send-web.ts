@@ -13,6 +13,10 @@ type Form = Pick<OutsideRequest, "method" | "headers" | "body">;
 
 /** Slack rejects a longer section, and ntfy makes an attachment of a longer body. */
 const [slackBytesMax, ntfyBytesMax] = [3_000, 4_000];
+/** Teams drops a card of more than 28 KB, with all its markup. */
+const teamsBytesMax = 6_000;
+/** healthchecks.io answers so, with the status 200, to a request that it has ignored. */
+const ignoredPattern = /^(?:OK \()?(not found|rate limited)\)?$/;
 const priorities: Readonly<Record<Message["level"], string>> = { critical: "5", warning: "4", ended: "3", ok: "3", test: "3" };
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
@@ -41,6 +45,19 @@ function ntfy({ title, text, link, level }: Message): Form {
   return { method: "POST", headers: { ...headers, ...(link !== "" && { "x-click": link }) }, body: cut(text, ntfyBytesMax) };
 }
 
+/** An adaptive card. A TextBlock would take names for Markdown, and a TextRun does not. */
+function teams({ title, text, link }: Message): Form {
+  const block = (line: string, more: object = {}): object => ({
+    type: "RichTextBlock",
+    inlines: [{ type: "TextRun", text: line, ...more }],
+  });
+  const paragraphs = cut(text, teamsBytesMax).split("\n\n");
+  const lines = paragraphs.flatMap((one) => one.split("\n").map((line, at) => ({ ...block(line), spacing: at === 0 ? "Medium" : "None" })));
+  const actions = link === "" ? [] : [{ type: "Action.OpenUrl", title: "Open the dashboard", url: link }];
+  const content = { type: "AdaptiveCard", version: "1.2", body: [block(title, { weight: "Bolder" }), ...lines], actions };
+  return json({ type: "message", attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", contentUrl: null, content }] });
+}
+
 const forms: Readonly<Record<WebKind, (message: Message) => Form>> = { json, slack, ntfy, heartbeat: () => ({ method: "GET" }) };
 
 function stepAfter(status: number): string {
@@ -56,14 +73,18 @@ export async function sendWeb(
   message: Message,
   signal: AbortSignal,
 ): Promise<void> {
-  const [{ user, password, ca }, url, form] = [route, new URL(route.url), forms[kind](message)];
+  const [{ user, password, ca }, url, form] = [route, new URL(route.url), (route.form === "teams" ? teams : forms[kind])(message)];
   const authorization = user === "" ? `Bearer ${password}` : `Basic ${base64(`${user}:${password}`)}`;
   const headers = { ...form.headers, "user-agent": `cfs/${ownVersion()}`, ...(user + password !== "" && { authorization }) };
   const request = { ...form, headers, ca, signal, what: "a webhook", timeoutMs: deliveryMs };
   const { status, text } = await fetchOutside(clock, url, request).catch((reason: unknown) => {
     throw connectionFailure(url.host, textOf(reason));
   });
-  if (status >= 200 && status < 300) return;
+  if (status >= 200 && status < 300) {
+    const [, why] = ignoredPattern.exec(text.trim()) ?? [];
+    if (why === undefined) return;
+    throw failure(`${url.host} has ignored the request: ${why}`, why === "not found" ? "check the URL" : "try again later");
+  }
   // Slack names the cause in one word. Other answers often quote the URL, which is secret.
   const word = kind === "slack" && /^[a-z_]{1,40}$/.test(text) && !(route.url + password).includes(text) ? text : STATUS_CODES[status];
   throw failure(`${url.host} answers with status ${status} (${word ?? "unknown"})`, stepAfter(status));

@@ -16,11 +16,24 @@ export interface Finding extends Account {
   readonly isPassing?: boolean;
   /** It has lasted for minutes when it is found, so the guard against floods hardly delays it. */
   readonly isUrgent?: boolean;
+  /** Its process ends after this look, so it cannot wait. */
+  readonly isFinal?: boolean;
   /** The codes of the troubles that leave it behind, as a replaced drive leaves a rebuild. */
   readonly follows?: readonly string[];
 }
 
+/** What each message begins with. */
+export interface Standing {
+  /** Where a trouble is. Empty if it is on no single host. */
+  readonly hostOf: (trouble: Trouble) => string;
+  /** Such as "all files are readable". */
+  readonly files: string;
+  /** As the status has it, such as "2 drives, or 1 server". Null if that is not known. */
+  readonly mayFail: { readonly drives: number; readonly text: string } | null;
+}
+
 export interface View {
+  readonly standing: Standing;
   readonly findings: readonly Finding[];
   /** For a trouble without a finding: how it has ended. Null if this look cannot tell. */
   readonly endOf: (trouble: Trouble) => string | null;
@@ -36,6 +49,7 @@ const forgetMs = 5 * minuteMs;
 /** The faults of one event show within a few seconds, and share a message. */
 const togetherMs = 15_000;
 const returnMs = 6 * hourMs;
+const repeatMs = 24 * hourMs;
 /** Further ones wait for an end. Warnings cannot crowd a critical one out. */
 const openMax = { warning: 100, critical: 120 };
 const consequencesMax = 6;
@@ -63,6 +77,17 @@ function byKey(findings: readonly Finding[]): Map<string, Finding> {
   const sorted = findings.toSorted((one, other) => Number(other.level === "critical") - Number(one.level === "critical"));
   const joined = (first: Finding, next: Finding): Finding => ({ ...first, consequences: [...first.consequences, next.text] });
   return new Map(Array.from(Map.groupBy(sorted, keyOf), ([key, group]) => [key, group.reduce(joined)]));
+}
+
+/** Those that are still critical become news again, all in one message and in their present words. */
+function repeated(open: readonly Trouble[], found: ReadonlyMap<string, Finding>, stamp: number, nowMs: number): Trouble[] {
+  const critical = open.flatMap((trouble) => {
+    const finding = found.get(trouble.key);
+    return trouble.level === "critical" && finding?.level === "critical" ? { trouble, finding } : [];
+  });
+  // A clock that was set back must not silence them.
+  if (critical.every(({ trouble }) => Math.abs(nowMs - (trouble.raisedMs ?? trouble.beganMs)) < repeatMs)) return [];
+  return critical.map(({ trouble, finding }) => ({ ...trouble, ...accountOf(finding), stamp, raisedMs: nowMs, sentTo: [] }));
 }
 
 interface Candidate {
@@ -105,7 +130,7 @@ export class TroubleWatch {
     // If what waits passed in silence, no later message could say that all is well.
     if (waiting.length > 0 && begun.length === 0 && ended.length === open.length && open.length < openMax.warning) return [];
     for (const { key } of ended) this.#overMs.delete(key);
-    return [...begun, ...ended];
+    return [...begun, ...repeated(open, found, stamp, nowMs), ...ended];
   }
 
   #count(news: readonly Finding[], covered: ReadonlySet<string>, stepMs: number): void {
@@ -121,6 +146,7 @@ export class TroubleWatch {
   #due(news: readonly Finding[], gone: readonly Trouble[]): Finding[] {
     const leftMs = (one: Finding): number => {
       const { seenMs = 0, wasCovered = false } = this.#candidates.get(keyOf(one)) ?? {};
+      if (one.isFinal === true) return 0;
       if (one.level === "critical") return holdsMs.usual - seenMs;
       if (gone.some(({ code }) => one.follows?.includes(code))) return holdsMs.following - seenMs;
       // The servers of a rack come back one by one.
@@ -133,7 +159,7 @@ export class TroubleWatch {
     const key = keyOf(finding);
     const beganMs = Math.max(0, Math.round(nowMs - (this.#candidates.get(key)?.seenMs ?? 0)));
     this.#candidates.delete(key);
-    const fresh = { ...accountOf(finding), key, stamp, beganMs, end: null, returnCount: 0, sentTo: [] };
+    const fresh = { ...accountOf(finding), key, stamp, beganMs, raisedMs: nowMs, end: null, returnCount: 0, sentTo: [] };
     if (old === undefined) return fresh;
     if (old.end === null) return { ...fresh, beganMs: old.beganMs, returnCount: old.returnCount };
     return beganMs - old.end.timeMs < returnMs + quietMsOf(old) ? { ...fresh, returnCount: old.returnCount + 1 } : fresh;

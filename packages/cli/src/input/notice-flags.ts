@@ -15,6 +15,9 @@ type Word =
   | "heartbeatFile"
   | "user"
   | "passwordFile"
+  | "oauthUrl"
+  | "oauthClient"
+  | "oauthScope"
   | "caFile"
   | "dashboard";
 export type NoticeFlags = Readonly<Partial<Record<Word, string>>> & { readonly mail?: readonly string[]; readonly replace?: true };
@@ -32,13 +35,16 @@ export function withNoticeFlags(command: Command): Command {
     .option("--webhook-file <file>", "the same, with the URL in a file; - for stdin", file)
     .option(
       "--format <format>",
-      "of a webhook: json, slack or ntfy (default: by its host, or json)",
-      flag(oneOf(["json", "slack", "ntfy"], "a format")),
+      "of a webhook: json, slack, teams or ntfy (default: by its host, or json)",
+      flag(oneOf(["json", "slack", "teams", "ntfy"], "a format")),
     )
     .option("--heartbeat <url>", "call this URL each minute while the file system works")
     .option("--heartbeat-file <file>", "the same, with the URL in a file; - for stdin", file)
     .option("--user <name>", "log in with this name")
     .option("--password-file <file>", "the password, or without --user the bearer token of a URL; - for stdin", file)
+    .option("--oauth-url <url>", "log in at the mail server with OAuth 2 tokens from this URL, as Microsoft 365 needs")
+    .option("--oauth-client <id>", "the client that gets the tokens; --password-file has its secret")
+    .option("--oauth-scope <scope>", "the scope of the tokens (default: that of Microsoft 365)")
     .option("--ca-file <file>", "trust only this authority for the receiver's certificate, in PEM", flag(parsePath))
     .option("--replace", "change the target that has this name");
 }
@@ -66,5 +72,7 @@ export async function noticeRequest(name: string, flags: NoticeFlags, signal: Ab
   const url = smtp ?? webhook ?? heartbeat ?? (await read(flags.webhookFile ?? heartbeatFile, "URL"));
   const key = { url, user, password: await read(flags.passwordFile, "password"), dashboard, ca: await read(flags.caFile, "certificate") };
   const to = mail.flatMap((list) => list.split(/[,;]/)).filter((one) => one.trim() !== "");
-  return { name, kind, key, to, from, replaces: flags.replace === true };
+  const { oauthUrl, oauthClient, oauthScope } = flags;
+  const oauth = { ...(oauthUrl && { oauthUrl }), ...(oauthClient && { oauthClient }), ...(oauthScope && { oauthScope }) };
+  return { name, kind, key: { ...key, ...oauth }, to, from, replaces: flags.replace === true };
 }

@@ -21,6 +21,7 @@ export const kindNames: Readonly<Record<Kind, string>> = {
   mail: "Mail",
   slack: "Slack",
   ntfy: "ntfy",
+  teams: "Microsoft Teams",
   json: "Webhook with JSON",
   heartbeat: "Heartbeat",
 };

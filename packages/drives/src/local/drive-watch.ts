@@ -112,7 +112,7 @@ export class DriveWatch {
     const identity = await readIdentity(this.#parts.io, drive.path).catch((reason: unknown) => {
       const error = CfsError.from(reason);
       if (error.code !== "NOT_FOUND") throw error;
-      throw new CfsError("NOT_FOUND", `${drive.path} no longer has an identity.json; the drive was unmounted or emptied`, {
+      throw new CfsError("NOT_FOUND", `${drive.path} is not this drive any more: its disk was unmounted or emptied`, {
         cause: error,
       });
     });

@@ -1,3 +1,3 @@
 /** What tests of notices need. */
-export { hookTarget, Inbox } from "./inbox.ts";
+export { hookTarget, Inbox, someStanding } from "./inbox.ts";
 export { MailServer } from "./mail-server.ts";

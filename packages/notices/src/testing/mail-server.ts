@@ -7,6 +7,7 @@ import { callbackify } from "node:util";
 import PostalMime from "postal-mime";
 import type { Email } from "postal-mime";
 import { SMTPServer } from "smtp-server";
+import { bareTitle } from "./inbox.ts";
 
 type Scheme = "smtps" | "smtp" | "smtp+plain";
 
@@ -18,11 +19,13 @@ function pem(): string {
 }
 
 export class MailServer {
-  readonly mails: (Email & { readonly isSecure: boolean })[] = [];
+  readonly mails: (Email & { readonly isSecure: boolean; readonly greeting: string })[] = [];
   readonly pem: string = pem();
   readonly ca: string = pem().slice(pem().indexOf("-----BEGIN CERTIFICATE"));
   readonly user: string = "cfs@example.org";
   password = "pässword of the mail";
+  /** For XOAUTH2. */
+  token = "token-of-the-mail";
   url = "";
   readonly #server: SMTPServer;
 
@@ -34,14 +37,15 @@ export class MailServer {
       disabledCommands: scheme === "smtp+plain" ? ["STARTTLS", "AUTH"] : [],
       disableReverseLookup: true,
       closeTimeout: 1,
-      onAuth: ({ username, password }, _, done) =>
-        username === this.user && password === this.password
+      authMethods: ["PLAIN", "LOGIN", "XOAUTH2"],
+      onAuth: ({ username, password, accessToken }, _, done) =>
+        username === this.user && (password === this.password || accessToken === this.token)
           ? done(null, { user: username })
-          : done(new Error(`${String(password)} is wrong`)),
+          : done(new Error(`${String(password ?? accessToken)} is wrong`)),
       onRcptTo: ({ address }, _, done) => done(address.startsWith("nobody@") ? new Error("no such user") : null),
-      onData: (stream, { secure }, done) => {
+      onData: (stream, { secure, hostNameAppearsAs: greeting }, done) => {
         const store = async (): Promise<void> =>
-          void this.mails.push({ ...(await PostalMime.parse(await buffer(stream))), isSecure: secure });
+          void this.mails.push({ ...(await PostalMime.parse(await buffer(stream))), isSecure: secure, greeting });
         callbackify(store)(done);
       },
     });
@@ -57,9 +61,9 @@ export class MailServer {
     return mail;
   }
 
-  /** Without their source. */
+  /** As `bareTitle` gives them. */
   get subjects(): string[] {
-    return this.mails.map(({ subject = "" }) => subject.replace(/^\[.*?\] /, ""));
+    return this.mails.map(({ subject = "" }) => bareTitle(subject));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

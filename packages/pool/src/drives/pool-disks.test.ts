@@ -61,6 +61,10 @@ test("a dead disk keeps its name in the notice, and in the status of the next pr
   rmSync(`${base}/d1/.cfs-pool`, { recursive: true });
   await pool.drives.checkLabels();
   expect(await see(120)).toEqual([expect.stringMatching(/^warning: d1 is missing/)]);
+  expect(inbox.messages.map(({ text }) => text)).toEqual([
+    expect.stringMatching(/^Host: .+\nFiles: all files are readable\nMay fail now: 1 drive\n/),
+    expect.stringMatching(/^Host: .+\nFiles: all files are readable\nMay fail now: no drive; the next failure/),
+  ]);
   expect(inbox.messages[1]?.text).toContain("(disk ACME D1, serial B)");
   expect(inbox.messages[1]?.text).toMatch(/Not ended yet:\n.*announces its failure/);
   const { drives, problems } = await poolStatus({ ...pool, disks: new PoolDisks(pool) }, null);

@@ -1,10 +1,11 @@
 /** Sends the notices of a mounted pool. It judges from memory, and wakes no drive. */
+import { hostname } from "node:os";
 import { collectorAdvice, unwatchedText } from "@cfs/api/disk-texts";
-import { Periodic, waitAtMost } from "@cfs/core";
-import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send } from "@cfs/notices";
+import { counted, Periodic, waitAtMost } from "@cfs/core";
+import { Copies, failingCode, type Finding, keyOf, liveTargets, lookMs, Notifier, type Send, type Standing } from "@cfs/notices";
 import type { Jobs } from "../jobs/jobs.ts";
 import type { Pool } from "../pool.ts";
-import { type PoolProblem, poolProblems, withAdvice } from "../status.ts";
+import { type Judgement, type PoolProblem, poolProblems, spareCountOf, withAdvice } from "../status.ts";
 import { PoolBook, sourceOf } from "./pool-book.ts";
 
 /** A judgement goes through all files, so it is kept while nothing hints at a change. */
@@ -12,14 +13,35 @@ const agesMsMax = { well: 300_000, troubled: 20_000 };
 const keepWaitMs = 2_000;
 const bare = { consequences: [], advice: "", command: "", page: "" };
 
+/** The trouble of a disk has not ended while a worse one takes its place. */
+const hiddenCodes: Readonly<Record<string, readonly string[]>> = {
+  "pool-drive": ["pool-disk", "pool-disk-degrading"],
+  "pool-disk": ["pool-disk-degrading"],
+};
+
+interface Judged {
+  readonly findings: readonly Finding[];
+  readonly standing: Standing;
+}
+
+function standingOf(judgement: Judgement): Standing {
+  const has = (...codes: readonly string[]): boolean => judgement.problems.some(({ code }) => codes.includes(code));
+  const drives = spareCountOf(judgement);
+  // Parity covers neither an unfinished import, nor damage beside a drive that is out.
+  const isUncovered = has("pool-import");
+  const isDoubtful = has("pool-uncovered") || (has("pool-damage") && judgement.tolerance < 1) || (isUncovered && has("pool-drive"));
+  const files = has("pool-unreadable") || isDoubtful ? "some files may not be readable" : "all files are readable";
+  const mayFail = drives === 0 || isUncovered ? { drives: 0, text: "no drive" } : { drives, text: counted(drives, "drive") };
+  return { hostOf: () => hostname(), files, mayFail };
+}
+
 function findingsOf(problems: readonly PoolProblem[]): Finding[] {
   const all = problems.map(({ isCritical, ...one }): Finding => ({
     ...bare,
     ...one,
     level: isCritical ? "critical" : "warning",
     manual: "docs/operating/pool.md#when-something-fails",
-    // The trouble of a failing disk has not ended while its drive is missing or being rebuilt.
-    covers: one.code === "pool-drive" ? [keyOf({ ...one, code: "pool-disk" })] : [],
+    covers: (hiddenCodes[one.code] ?? []).map((code) => keyOf({ ...one, code })),
   }));
   const [worst, ...rest] = all.filter(({ level }) => level === "critical");
   if (worst === undefined) return all;
@@ -33,7 +55,7 @@ export class PoolNotices {
   readonly #files: PoolBook;
   readonly #copy: Copies<"notices-sent">;
   readonly #looks: Periodic;
-  #judged: { readonly hints: string; readonly untilMs: number; readonly findings: readonly Finding[] } | null = null;
+  #judged: (Judged & { readonly hints: string; readonly untilMs: number }) | null = null;
 
   constructor(pool: Pool, jobs: Pick<Jobs, "progress" | "waits">, send?: Send) {
     const { clock, logger, config } = pool;
@@ -88,17 +110,18 @@ export class PoolNotices {
     return waitAtMost(this.#pool.clock, keepWaitMs, this.#copy.update(["notices-sent"]));
   }
 
-  async #judge(): Promise<readonly Finding[]> {
+  async #judge(): Promise<Judged> {
     const { drives, disks, catalog, commits, clock } = this.#pool;
     const states = drives.all.map(({ isOnline, record }) => [isOnline, record.isDamaged]);
     const { progress: job, waits } = this.#jobs;
     const stuck = waits.flatMap(({ name, isStuck }) => (isStuck ? name : []));
     const hints = [states, stuck, disks.summary, catalog.damaged.size > 0, commits.failure === null, commits.isReadOnly].join();
     if (this.#judged?.hints !== hints || clock.monotonicMs() >= this.#judged.untilMs) {
-      const findings = findingsOf((await poolProblems(this.#pool, { commits, job, waits })).problems);
-      this.#judged = { hints, findings, untilMs: clock.monotonicMs() + agesMsMax[findings.length === 0 ? "well" : "troubled"] };
+      const judgement = await poolProblems(this.#pool, { commits, job, waits });
+      const [findings, standing] = [findingsOf(judgement.problems), standingOf(judgement)];
+      this.#judged = { hints, findings, standing, untilMs: clock.monotonicMs() + agesMsMax[findings.length === 0 ? "well" : "troubled"] };
     }
-    return this.#judged.findings;
+    return this.#judged;
   }
 
   async look(): Promise<void> {
@@ -106,9 +129,10 @@ export class PoolNotices {
     await this.#files.readInto(notifier);
     if (notifier.book.targets.rows.length > 0) await this.#keep();
     if (liveTargets(notifier.book).length === 0) return;
-    const own = [...(await this.#judge()), ...this.#unwatched];
+    const { findings, standing } = await this.#judge();
+    const own = [...findings, ...this.#unwatched];
     const isServing = own.every(({ level }) => level !== "critical");
-    notifier.look({ findings: [...own, ...this.#failures], endOf: () => "", isWell: own.length === 0, isServing });
+    notifier.look({ standing, findings: [...own, ...this.#failures], endOf: () => "", isWell: own.length === 0, isServing });
   }
 
   async close(): Promise<void> {

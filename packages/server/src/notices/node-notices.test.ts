@@ -23,6 +23,9 @@ const numbers = (count: number): number[] => Array.from({ length: count }, (_, a
 const failed = { driveId: "d1", node: 1, path: "/d", state: "DRIVE_FAILED", reason: "" } as const;
 const [degraded, lost] = [reason("data-degraded", "data lack fragments"), driveReasons([failed])];
 
+const mayFail = { drives: 0, servers: 0, domains: 0, domainLabel: "", text: "no drive" };
+const margins = { hosts: new Map(numbers(3).map((node) => [node, `n${node}`])), mayFail };
+
 class Bed {
   readonly base = mkdtempSync(`${tmpdir()}/cfs-notices-`);
   readonly inbox = new Inbox();
@@ -68,7 +71,7 @@ class Bed {
       neighbourhood: () => ({ leader: leader(), voters, nodes: voters, isUp: (node) => part().includes(node) }),
       sight: () =>
         leader() === self
-          ? { reasons: this.reasons, isCurrent: true, scene: { servers: [], drives: this.drives, drains: [], mounts: [] } }
+          ? { ...margins, reasons: this.reasons, isCurrent: true, scene: { servers: [], drives: this.drives, drains: [], mounts: [] } }
           : null,
       ownReasons: () => [noMajority("too few")],
       call: (node, request) => {
@@ -120,6 +123,19 @@ test("a drive gives two messages, through a fail-over, restarts, the loss of its
   bed.parts = [[1, 2, 3]];
   bed.start(1);
   expect(await bed.see(60)).toEqual([]);
+});
+
+test("a notice leads with the host, the files and what may fail, and has no word of fragments", async () => {
+  const bed = await new Bed(1).add();
+  bed.drives = [{ ...failed, node: 2 }];
+  await bed.see(60, ...lost, degraded, reason("repair-waits", "1 fragment waits for repair"));
+  await bed.see(60, ...lost, reason("data-unreadable", "1 MiB of file data cannot be read"));
+  const [first, second] = bed.inbox.messages;
+  expect(first?.title).toContain("warning: n2 | all files are readable | may fail now: no drive | drive d1");
+  expect(first?.text).toMatch(/^Host: n2\nFiles: all files are readable\nMay fail now: no drive; the next failure/);
+  expect(first?.text).toContain("data have lost redundancy");
+  expect(first?.text).not.toContain("fragment");
+  expect(second?.title).toMatch(/critical: .*some files cannot be read \|/);
 });
 
 test("the next coordinator sends what the last one could not", async () => {

@@ -12,9 +12,9 @@ import { Copies, decodeBook, encodeBook, failingCode, isBlank, liveTargets, look
 import type { Send, Source } from "@cfs/notices";
 import type { Handlers } from "@cfs/rpc";
 import { reason } from "../admin/reasons.ts";
-import type { Sight } from "../admin/reasons.ts";
 import { NoticeFiles } from "./notice-files.ts";
 import type { NoticeFilesParts } from "./notice-files.ts";
+import type { ClusterSight } from "./standing.ts";
 import { clusterView, ownView, senderOf } from "./verdict-view.ts";
 import type { Neighbourhood } from "./verdict-view.ts";
 
@@ -22,7 +22,7 @@ export interface NodeNoticesParts extends NoticeFilesParts {
   readonly self: number;
   readonly neighbourhood: () => Neighbourhood;
   /** Null unless this node coordinates, with a majority. */
-  readonly sight: () => Omit<Sight, "space"> | null;
+  readonly sight: () => ClusterSight | null;
   /** What this node sees without a coordinator. */
   readonly ownReasons: () => readonly Reason[];
   readonly call: (node: number, request: NoticeBook, timeoutMs: number) => Promise<NoticeBook>;
@@ -107,7 +107,7 @@ export class NodeNotices {
     await this.#keep();
     if (nowMs - this.#sendsSinceMs < settleMs || liveTargets(this.notifier.book).length === 0) return;
     const seen = sight();
-    this.notifier.look(seen === null ? ownView(self, ownReasons()) : clusterView(seen));
+    this.notifier.look(seen === null ? ownView(self, hostname(), ownReasons()) : clusterView(seen));
   }
 
   /** For another node. */

@@ -9,13 +9,14 @@ import type { OwnFacts } from "../admin/own-health.ts";
 import type { Sight } from "../admin/reasons.ts";
 import { NodeNotices } from "./node-notices.ts";
 import type { NodeNoticesParts } from "./node-notices.ts";
+import type { Margins } from "./standing.ts";
 
 export interface OpenNoticesParts extends NodeCallsParts, Pick<NodeNoticesParts, "keys" | "random" | "logger"> {
   readonly drives: OpenDrives;
   readonly replicas: Pick<Replicas, "self" | "leader" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   readonly facts: () => OwnFacts;
-  readonly coordinator: () => { sight(): Sight } | null;
+  readonly coordinator: () => { sight(): Sight; readonly margins: Margins } | null;
 }
 
 export interface NoticeOptions {
@@ -34,7 +35,10 @@ export function openNotices(parts: OpenNoticesParts, { home, authoritySecret: fi
       const nodes = (replicas.map?.nodes ?? []).flatMap(({ number, state }) => (state === "removed" ? [] : number));
       return { leader: replicas.leader, voters: replicas.voters, nodes, isUp };
     },
-    sight: () => (facts().lostMajority === null ? (coordinator()?.sight() ?? null) : null),
+    sight: () => {
+      const status = facts().lostMajority === null ? coordinator() : null;
+      return status && { ...status.sight(), ...status.margins };
+    },
     ownReasons: () => ownHealth({ ...facts(), hasCoordinator: false }).reasons,
     // Exchanges are rare, so none keeps its connection.
     call: async (node, request, timeoutMs) => {

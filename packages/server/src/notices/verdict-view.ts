@@ -3,8 +3,10 @@ import type { Problem, Reason } from "@cfs/api";
 import { problemsOf } from "@cfs/api/problems";
 import { failingCode, keyOf } from "@cfs/notices";
 import type { Finding, Trouble, View } from "@cfs/notices";
-import { kindOf, outageCodes } from "../admin/reasons.ts";
-import type { ReasonCode, Sight } from "../admin/reasons.ts";
+import { kindOf, lineOf, outageCodes } from "../admin/reasons.ts";
+import type { ReasonCode } from "../admin/reasons.ts";
+import { clusterStanding, idleStanding } from "./standing.ts";
+import type { ClusterSight } from "./standing.ts";
 
 const codes = (...all: readonly ReasonCode[]): readonly string[] => all;
 
@@ -15,11 +17,28 @@ const passing = [...aftermath, ...codes("server-overloaded", "latency-missed", "
 /** Whichever server reports that nobody serves, and for whichever reason, it is one trouble. */
 const outage = { code: "no-majority", subject: "", level: "critical" } as const;
 
+/** Who reads a notice at night knows files and disks. */
+const plainWords: readonly (readonly [pattern: RegExp, words: string])[] = [
+  [/\black fragments\b/, "have lost redundancy"],
+  [/\blacks fragments\b/, "lacks redundancy"],
+  [/\btoo few fragments\b/, "too little redundancy"],
+  [/\bfragment \d+ of segment \d+\b/, "a piece of a file"],
+  [/(?<=^|\s)fragments(?=\s|$)/g, "pieces of files"],
+  [/(?<=^|\s)fragment(?=\s|$)/g, "piece of a file"],
+];
+/** Their texts have no names that people have chosen. */
+const aboutFragments = codes("data-degraded", "data-at-risk", "no-place", "repair-waits", "repair-failed", "server-draining");
+
+function plain(code: string, text: string): string {
+  return aboutFragments.includes(code) ? plainWords.reduce((rest, [pattern, words]) => rest.replace(pattern, words), text) : text;
+}
+
 function findingsOf({ level, head, consequences }: Problem): Finding[] {
   // The warnings below a maintenance are planned.
   if (level === "note" || (level === "warning" && head.level === "note")) return [];
-  const { code, subject, text, advice, command, manual } = head;
-  const lines = consequences.map((one) => (one.advice === "" ? one.text : `${one.text}; ${one.advice}`));
+  const { code, subject, command, manual } = head;
+  const [text, advice] = [plain(code, head.text), plain(code, head.advice)];
+  const lines = consequences.map((one) => plain(one.code, lineOf(one)));
   const isDrive = command.startsWith("cfs admin drive replace ");
   const page = isDrive ? `servers?drive=${encodeURIComponent(subject)}` : code === failingCode ? "events" : "";
   const relations = { covers: consequences.map(keyOf), isPassing: passing.includes(code), follows: aftermath.includes(code) ? losses : [] };
@@ -29,7 +48,8 @@ function findingsOf({ level, head, consequences }: Problem): Finding[] {
 }
 
 /** For the coordinator. */
-export function clusterView({ reasons: given, scene, isCurrent }: Omit<Sight, "space">): View {
+export function clusterView(sight: ClusterSight): View {
+  const { reasons: given, scene, isCurrent } = sight;
   // An automatic drain can end before its warning is sent, and somebody must still pull the disk.
   const reasons = given.map((one): Reason => (one.code === "drive-retired" ? { ...one, level: "warning" } : one));
   const endOf = (trouble: Trouble): string | null => {
@@ -39,14 +59,15 @@ export function clusterView({ reasons: given, scene, isCurrent }: Omit<Sight, "s
     const isHidden = reasons.some(
       (one) => (one.level !== "note" && keyOf(one) === trouble.key) || story?.isReplacedBy?.(one, subject) === true,
     );
-    return isHidden || !isCurrent ? null : story === undefined ? "" : story.end(subject, scene);
+    const end = isHidden || !isCurrent ? null : story === undefined ? "" : story.end(subject, scene);
+    return end && plain(code, end);
   };
   const isWell = reasons.every(({ level, code }) => level === "note" || code === failingCode);
-  return { findings: problemsOf(reasons).flatMap(findingsOf), endOf, isWell, isServing: true };
+  return { standing: clusterStanding(sight), findings: problemsOf(reasons).flatMap(findingsOf), endOf, isWell, isServing: true };
 }
 
 /** For a server without a coordinator. It sees too little to tell that anything has ended. */
-export function ownView(self: number, reasons: readonly Reason[]): View {
+export function ownView(self: number, host: string, reasons: readonly Reason[]): View {
   const findings = problemsOf(reasons)
     .flatMap(findingsOf)
     .map((one) => {
@@ -54,7 +75,7 @@ export function ownView(self: number, reasons: readonly Reason[]): View {
       // Beyond a broken network, the others may well serve.
       return { ...one, ...outage, text: `server ${self} cannot serve: ${one.text.replace(/^no server serves: /, "")}` };
     });
-  return { findings, endOf: () => null, isWell: false, isServing: false };
+  return { standing: idleStanding(host), findings, endOf: () => null, isWell: false, isServing: false };
 }
 
 export interface Neighbourhood {
