@@ -63,7 +63,7 @@ function defineUse(define: Define): void {
     [["cfs pool import", "the files stay where they are"]],
     (actions) => actions.import(),
   )
-    .option("--liveraid <file>", "also make the symbolic links that this content file of liveraid has", flag(parsePath))
+    .option("--liveraid <file>", "take symbolic links and the owners of directories from this content file of liveraid", flag(parsePath))
     .option("--reset", "after the loss of all content files: make a new pool of the files on the drives")
     .option("--force", "with --reset: give up the drives that are missing");
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 import { silentLogger } from "@cfs/core";
@@ -10,7 +10,7 @@ import { poolStatus } from "../status.ts";
 import { poolWith } from "../testing/small-pool.ts";
 import { importFiles } from "./import.ts";
 import { Job } from "./job.ts";
-import { readLinkRecords } from "./liveraid.ts";
+import { readLiveraidContent } from "./liveraid.ts";
 
 function contentOf(...records: string[]): Buffer {
   const body = Buffer.from(["# liveraid content", "# version: 1", ...records, ""].join("\n"), "latin1");
@@ -47,9 +47,36 @@ test("each symbolic link of liveraid is made or reported", async () => {
   for (const [at, byte] of whole.subarray(0, -1).entries()) {
     for (const bytes of [whole.subarray(0, at), whole.with(at, byte ^ 0x80)]) {
       writeFileSync(`${base}/bad`, bytes);
-      await expect(readLinkRecords(`${base}/bad`)).rejects.toThrow(/^(INVALID|CORRUPT)/);
+      await expect(readLiveraidContent(`${base}/bad`)).rejects.toThrow(/^(INVALID|CORRUPT)/);
     }
   }
+});
+
+test.for([false, true])("directories keep the owners that liveraid shows; after an import without its file: %s", async (isSecond) => {
+  const pool = await poolWith(2, 1, 4, []);
+  const base = dirname(pool.config.path);
+  for (const path of ["d0/a|b", "d1/a|b", "d1/plain"]) mkdirSync(`${base}/${path}`, 0o700);
+  const own = statSync(`${base}/d1/plain`).uid;
+  const inodeAt = (path: string): object => pool.catalog.tree.at(path)?.inode ?? {};
+  const records = ["dir|/a|b|42750|12|34|1700000000|5", "symlink|/plain/link|x|1|2|3|4", "dir|/gone|40700|1|1|1|1", "dir|/odd|9"];
+  writeFileSync(`${base}/old`, contentOf(...records));
+  if (isSecond) {
+    await problemsOf(pool);
+    Object.assign(inodeAt("a|b"), { uid: 0, gid: 0 });
+  }
+  const { mtimeMs } = statSync(`${base}/d1/plain`);
+  expect(await problemsOf(pool, `${base}/old`)).toEqual([
+    expect.stringContaining("dir|/odd|9"),
+    ...(isSecond ? ["it has the owner 12:34 again, as in liveraid"] : []),
+  ]);
+  const rest = isSecond ? { mode: 0o700 } : { mode: 0o2750, mtimeSec: 1_700_000_000, mtimeNsec: 5 };
+  expect(inodeAt("a|b")).toMatchObject({ uid: 12, gid: 34, ...rest });
+  expect(inodeAt("plain")).toMatchObject({ uid: own, mode: 0o700, mtimeSec: Math.floor(mtimeMs / 1000) });
+  for (const drive of ["d0", "d1"]) expect(statSync(`${base}/${drive}/a|b`).uid).toBe(own === 0 ? 12 : own);
+
+  Object.assign(inodeAt("a|b"), { uid: 56, mode: 0o500 });
+  await problemsOf(pool, `${base}/old`);
+  expect(inodeAt("a|b")).toMatchObject({ uid: 56, mode: 0o500 });
 });
 
 test("the status names what an import has left out, until one takes all", async () => {

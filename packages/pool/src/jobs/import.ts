@@ -19,7 +19,7 @@ import type { Pool } from "../pool.ts";
 import { mustSucceed, refusal } from "../refusal.ts";
 import { NameCheck, statusOf } from "./check-names.ts";
 import type { Job } from "./job.ts";
-import { addLinks, isLiveraidContent, readLinkRecords } from "./liveraid.ts";
+import { finishLiveraid, isLiveraidContent, type LiveraidContent, readLiveraidContent } from "./liveraid.ts";
 
 const groupFiles = 2048;
 const groupBytes = 256 << 20;
@@ -39,13 +39,15 @@ class Import {
   readonly #pool: Pool;
   readonly #drive: Drive;
   readonly #job: Job;
+  readonly #liveraid: LiveraidContent | null;
   /** The directories that this import has added, by the path that they had on the drive. */
   readonly #directories = new Map<string, Item>();
   /** Files that wait for the commit of their parity. */
   readonly #ready: (Found & { readonly body: Body; readonly paths: readonly string[] })[] = [];
   #readyBytes = 0;
 
-  constructor(pool: Pool, drive: Drive, job: Job) {
+  constructor(pool: Pool, drive: Drive, job: Job, liveraid: LiveraidContent | null) {
+    this.#liveraid = liveraid;
     this.#pool = pool;
     this.#drive = drive;
     this.#job = job;
@@ -128,9 +130,12 @@ class Import {
     if (link === null || found?.status.isDirectory() !== true) return;
     const known = catalog.tree.item(link.parent).children?.get(link.name);
     const item = known?.body === null ? known : this.#newItem(found);
+    const recorded = this.#liveraid?.directories.get(path);
+    if (item !== known) Object.assign(item.inode, recorded);
     const isRenamed = item !== known && this.#name(item, link);
     const { mode, uid, gid } = item.inode;
-    if (mode !== Number(found.status.mode & 0o7777n) || uid !== Number(found.status.uid) || gid !== Number(found.status.gid))
+    const differs = mode !== Number(found.status.mode & 0o7777n) || uid !== Number(found.status.uid) || gid !== Number(found.status.gid);
+    if (differs && recorded === undefined)
       this.#job.report(
         shownPath(`/${path}`),
         this.#drive.record.name,
@@ -269,14 +274,19 @@ async function reportLiveraid({ root, path }: Drive, { foreign }: NameCheck, job
   for (const entry of foreign) {
     if (!/content[^/]*$/.test(entry.path) || !(await isLiveraidContent(pathBelow(root, entry.path)).catch(() => false))) continue;
     const file = `${path}/${shownPath(entry.path)}`;
-    job.report(file, null, `liveraid has its symbolic links only here. Run: cfs pool import --liveraid ${shellWord(file)}`, false);
+    job.report(
+      file,
+      null,
+      `liveraid has its symbolic links and the owners of directories only here. Run: cfs pool import --liveraid ${shellWord(file)}`,
+      false,
+    );
   }
 }
 
 /** `liveraid` is the path of a content file of liveraid. */
 export async function importFiles(pool: Pool, job: Job, liveraid: string | null = null): Promise<void> {
   pool.commits.mustBeWritable();
-  const records = liveraid === null ? [] : await readLinkRecords(liveraid);
+  const content = liveraid === null ? null : await readLiveraidContent(liveraid);
   // The parity of an interrupted import must go before these files can change.
   while (pool.commits.isDeleting && pool.catalog.dead.values().some((body) => !body.ownsNames && body.stripes.count > 0)) {
     job.advance();
@@ -294,7 +304,7 @@ export async function importFiles(pool: Pool, job: Job, liveraid: string | null 
     for (const { isDirectory, sizeBytes } of new Map(check.foreign.map((entry) => [entry.ino, entry])).values())
       if (!isDirectory) job.totalBytes += sizeBytes;
     if (liveraid === null) await reportLiveraid(drive, check, job);
-    await new Import(pool, drive, job).run(check);
+    await new Import(pool, drive, job, content).run(check);
     await check.addMissing();
     const first = job.firstUnresolved.get(drive.record.name);
     if (first === undefined) delete drive.record.leftOut;
@@ -302,5 +312,5 @@ export async function importFiles(pool: Pool, job: Job, liveraid: string | null 
     delete drive.record.isImporting;
   });
   await pool.commits.commit();
-  if (liveraid !== null) await addLinks(pool, liveraid, records, job);
+  if (content !== null) await finishLiveraid(pool, content, job);
 }
