@@ -1,4 +1,5 @@
 /** The flags that users of DittoFS bring along. Needs root. */
+import { writeFileSync } from "node:fs";
 import { freePort } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
@@ -24,6 +25,21 @@ test.skipIf(isSkipped)("--content-path keeps its files, and --max-connections cl
   await gateway.crash();
   using again = await RawClient.connect(gateway);
   expect(await again.read(await again.lookup(await again.mount("/export"), "file"))).toBe("kept");
+  expect(await gateway.stop()).toBe(0);
+});
+
+test.skipIf(isSkipped)("the top of a share has the owner and the mode that a file of DittoFS gives it", async () => {
+  await using site = new Site();
+  const [port, file] = [await freePort(), `${site.base}/dittofs.yaml`];
+  const stores = "{stores: {ram: {type: memory}}}";
+  const users = "identity_mapping: {map_all_to_anonymous: true, anonymous_uid: 12, anonymous_gid: 12}";
+  const share = (uid: number): string =>
+    `- {name: /of${uid}, metadata_store: ram, ${users}, root_directory_attributes: {mode: 0755, uid: ${uid}}}`;
+  writeFileSync(file, [`metadata: ${stores}`, `content: ${stores}`, "shares:", share(12), share(13)].join("\n"));
+  const gateway = await site.start(["gateway", "nfs", "--config", file, "--listen", `127.0.0.1:${port}`], port);
+  using client = await RawClient.connect(gateway);
+  await client.create(await client.mount("/of12"), "file");
+  await expect(client.create(await client.mount("/of13"), "file")).rejects.toThrow(/ACCES/);
   expect(await gateway.stop()).toBe(0);
 });
 

@@ -77,6 +77,29 @@ shares:
   expect(() => configOfText(text.replace("[]", "[10.0.0.1]"), "nfs.yaml", {})).toThrow('nfs.yaml:5: "denied_clients": cfs lacks');
 });
 
+test("the files of dittofs init are read, with the mode of the top directory", () => {
+  const text = `telemetry: {enabled: false}
+gc: {enabled: false, interval: 24h0m0s}
+server: {shutdown_timeout: 30s}
+metadata: {stores: {default: {type: memory, memory: {}}}}
+content: {stores: {default: {type: filesystem, filesystem: {path: /c}}}}
+adapters: {nfs: {enabled: true, port: 2049, max_connections: 0, timeouts: {read: 5m0s, shutdown: 1m0s}, metrics_log_interval: 5m0s}, smb: {enabled: false, port: 445}}
+shares:
+- {name: /export, metadata_store: default, content_store: default, dump_restricted: false, dump_allowed_clients: [],
+   root_directory_attributes: {mode: 0750, uid: 12, gid: 34}}`;
+  const later = text.replace("content: {", "payload: {transfer: {}, ").replace("{path", "{base_path").replace("content_store", "payload");
+  for (const one of [text, later, later.replace("payload: default", 'payload: ""'), text.replace("0750", "488")]) {
+    const { stores, shares, ...rest } = configOfText(one, "nfs.yaml", {});
+    expect(rest).toMatchObject({ connectionsMax: 16_384, stopTimeoutMs: 60_000 });
+    expect(stores.get("content.default")).toEqual({ type: "disk", path: "/c" });
+    expect(shares).toMatchObject([{ source: { content: "content.default", top: { mode: 0o750, uid: 12, gid: 34 } } }]);
+  }
+  const read = (one: string) => () => configOfText(one, "nfs.yaml", {});
+  expect(read(text.replace("0750", "750"))).toThrow('nfs.yaml:9: "mode": expected a mode such as 0755');
+  expect(read(text.replace("smb: {enabled: false", "smb: {enabled: true"))).toThrow("cfs gateway smb");
+  expect(read("logging: {}\ncontrolplane: {port: 8080}")).toThrow('nfs.yaml:2: "controlplane": this DittoFS has its shares in a database');
+});
+
 test("an alias can be used often, and a name that looks like a number is not changed in silence", () => {
   const more = Array.from({ length: 150 }, (_, index) => `- {name: s${index}, directory: d, allow: *lan}\n`).join("");
   expect(configOfText(`shares:\n- {name: a, directory: d, allow: &lan [10.0.0.0/8]}\n${more}`, "nfs.yaml", {}).shares).toHaveLength(151);

@@ -6,7 +6,7 @@ import { typedPath } from "@cfs/core";
 import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import type { TraceOptions } from "@cfs/traces";
 import { principalProblem } from "@cfs/trust";
-import { isScalar, visit } from "yaml";
+import { isPair, isScalar, visit } from "yaml";
 import { valueOf } from "../input/bounded-yaml.ts";
 import { type CacheFlags, cacheOptionsOf } from "../input/cache-flags.ts";
 import { checked, type Complain, parseYaml } from "../input/config-file.ts";
@@ -30,11 +30,15 @@ export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "m
   readonly principal?: readonly (readonly [principal: string, user: string])[];
 }
 
+function isTopOfDittoFs(node: unknown): boolean {
+  return isPair(node) && isScalar(node.key) && ["root_directory_attributes", "root_attr"].includes(String(node.key.value));
+}
+
 /** Relative paths begin at the directory of the file. */
 export function configOfText(text: string, file: string, overrides: Overrides): NfsConfig {
   const { document, errorAt, complain } = parseYaml(text, file, "see the example in: cfs gateway nfs check --help");
   visit(document, {
-    Pair(_, { key, value: node }) {
+    Pair(_, { key, value: node }, path) {
       if (!isScalar(key) || !isScalar(node) || typeof node.value !== "number" || String(node.value) === node.source) return;
       // 0.1.0 read 2024.10 as 2024.1, and data may lie there. Only the user knows which is meant.
       if (["name", "directory", "path", "state", "cache-dir"].includes(String(key.value)))
@@ -42,11 +46,18 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
           node.range?.[0] ?? 0,
           `put ${node.source} in quotes; without them it is a number, which cfs 0.1.0 read as "${node.value}"`,
         );
+      // DittoFS reads YAML 1.1, where 0755 is octal.
+      if (key.value === "mode" && /^0[0-7]+$/.test(node.source ?? "") && path.some(isTopOfDittoFs))
+        node.value = Number.parseInt(node.source ?? "", 8);
       // YAML makes 16 of 16.000, and the reader must see that it has two readings.
       if (/^\d+\.\d{3}$/.test(node.source ?? "")) node.value = node.source;
     },
   });
-  return configOf(fromDittoFs(valueOf(document), complain), resolve(file, ".."), overrides, complain);
+  const { file: value, tops } = fromDittoFs(valueOf(document), complain);
+  const config = configOf(value, resolve(file, ".."), overrides, complain);
+  const withTop = (share: ShareConfig, index: number): ShareConfig =>
+    tops[index] === undefined ? share : { ...share, source: { ...share.source, top: tops[index] } };
+  return { ...config, shares: config.shares.map(withTop) };
 }
 
 export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): NfsConfig {

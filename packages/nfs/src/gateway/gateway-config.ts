@@ -43,6 +43,8 @@ export interface StoredSource {
   readonly content: string;
   /** A directory if one cluster is both stores. Otherwise it names a tree of the metadata store. */
   readonly path: string;
+  /** What the top directory of a new tree begins with. */
+  readonly top?: { readonly mode: number; readonly uid: number; readonly gid: number } | undefined;
 }
 
 export interface PeersConfig {

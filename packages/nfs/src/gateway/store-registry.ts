@@ -214,8 +214,8 @@ export class StoreRegistry {
     if (key === null) {
       if (!isInMemory)
         logger.info("the store has no tree with this path yet, and begins an empty one", { store: source.metadata, path: source.path });
-      // As in /tmp, everybody may begin to write.
-      await vfs.setAttributes(rootInode, { mode: 0o1777 }, superuser);
+      // By default everybody may begin to write, as in /tmp.
+      await vfs.setAttributes(rootInode, source.top ?? { mode: 0o1777 }, superuser);
     }
     return { tree, root: tree.root, handleKey: key ?? (await newKey(vfs)), mayBeRoot: true };
   }
