@@ -85,6 +85,15 @@ test.for([null, "node1"])("Hive mounts, unmounts and deletes volumes, with the n
   expect(await hive("mount", "none")).toMatchObject({ URI: "", Mounted: false, ...failure("no volume none") });
   expect(await hive("mount", 7)).toMatchObject(failure("must be a string"));
 
+  const snapshot = (Volume: string, SnapshotID?: string): Promise<unknown> => ask(`snapshot.${Volume}`, { Volume, SnapshotID });
+  await io(b, "write -P 8 0 4k");
+  expect(await snapshot("b", "snap-1")).toEqual({ Volume: "b", SnapshotID: "snap-1", Success: true, Error: "" });
+  await io(b, "write -P 9 0 4k");
+  await site.must("qemu-io", "-r", "-f", "raw", "-c", "read -P 8 0 4k", site.uri("b@snap-1"));
+  expect(await snapshot("b", "snap-1")).toMatchObject({ Success: false, ...failure("EXISTS") });
+  expect(await snapshot("b")).toMatchObject({ Success: false, ...failure("must be a string") });
+  expect(await snapshot("no.such", "snap-2")).toMatchObject({ Success: false, ...failure("no volume no.such") });
+
   expect(await hive("unmount", "a")).toEqual({ Volume: "a", Mounted: false, Error: "" });
   await io(await mount("a"), "read -P 7 0 4k");
   await expect(io(a, "read 0 4k")).rejects.toThrow("No such file");

@@ -24,16 +24,21 @@ export interface HiveSubject {
   answer(read: () => VerbRequest): Promise<object>;
 }
 
-function subjectOf(field: HiveSubject["field"], failed: object, run: (name: string) => Promise<object>): HiveSubject {
+function textOf(request: VerbRequest, field: string): string {
+  const text = request[field];
+  if (typeof text !== "string") throw new CfsError("INVALID", `the field "${field}" must be a string`);
+  return text;
+}
+
+function subjectOf(field: HiveSubject["field"], failed: object, run: (name: string, request: VerbRequest) => Promise<object>): HiveSubject {
   return {
     field,
     async answer(read) {
       const reply = { Volume: "", ...failed };
       try {
-        const name = read()[field];
-        if (typeof name !== "string") throw new CfsError("INVALID", `the field "${field}" must be a string`);
-        reply.Volume = checkName(name, "volume");
-        return { ...reply, ...(await run(name)), Error: "" };
+        const request = read();
+        reply.Volume = checkName(textOf(request, field), "volume");
+        return { ...reply, ...(await run(reply.Volume, request)), Error: "" };
       } catch (reason) {
         const { code, text, details } = CfsError.from(reason);
         return { ...reply, Error: `${code}: ${text}${details["next"] === undefined ? "" : `; ${details["next"]}`}` };
@@ -70,10 +75,17 @@ export function hiveSubjects(volumes: Volumes, sockets: HiveSockets, node: strin
   };
   // This asks to read the size again. Every gateway follows its open volumes by itself.
   const sync = (name: string): Promise<object> => volumes.catalog.get(name).then(() => ({ Synced: true }));
+  // Without an answer Hive records a snapshot that has no data, so idle volumes get one too.
+  const snapshot = async (name: string, request: VerbRequest): Promise<object> => {
+    const id = textOf(request, "SnapshotID");
+    await volumes.snapshot(name, id);
+    return { SnapshotID: id, Success: true };
+  };
   return new Map([
     [`${prefix}.mount`, subjectOf("Name", { URI: "", Mounted: false }, (name) => turns.run(() => mount(name)))],
     [`${prefix}.unmount`, subjectOf("Name", { Mounted: true }, (name) => turns.run(() => unmount(name)))],
     ["ebs.delete", subjectOf("Volume", { Success: false }, remove)],
     ["ebs.sync", subjectOf("Volume", { Synced: false }, sync)],
+    ["ebs.snapshot.>", subjectOf("Volume", { SnapshotID: "", Success: false }, snapshot)],
   ]);
 }

@@ -47,9 +47,11 @@ async function connectTo(text: string): Promise<NatsConnection> {
       ...(url.protocol === "tls:" ? { tls: {} } : {}),
     });
   } catch (cause) {
-    throw new CfsError("UNREACHABLE", `cannot connect to NATS at ${url.host}: ${(cause as Error).message}`, {
-      details: { next: "check the address and the password in --nats" },
-    });
+    const { message } = cause as Error;
+    const next = /certificate|altnames/.test(message)
+      ? "use a host name that its certificate has; for a private authority, set NODE_EXTRA_CA_CERTS=FILE"
+      : "check the address and the password in --nats";
+    throw new CfsError("UNREACHABLE", `cannot connect to NATS at ${url.host}: ${message}`, { details: { next } });
   }
 }
 
@@ -69,15 +71,15 @@ export async function serveNats({ call, events, logger, hive }: NatsParts, url: 
     if (running.size >= runningMax) throw new CfsError("AGAIN", "the gateway has too many requests");
     return parseRequest(message.string());
   };
-  const resultOf = async (message: Msg): Promise<unknown> => {
-    const [verb, ofHive] = [verbBySubject[message.subject], hive.get(message.subject)];
+  const resultOf = async (subject: string, message: Msg): Promise<unknown> => {
+    const [verb, ofHive] = [verbBySubject[subject], hive.get(subject)];
     if (verb === undefined) return ofHive?.answer(() => requestOf(message));
     // ebs.mount and ebs.unmount have two kinds of callers.
     if (ofHive !== undefined && Object.hasOwn(parseRequest(message.string()), ofHive.field)) return ofHive.answer(() => requestOf(message));
     return call(verb, requestOf(message));
   };
-  const answer = (message: Msg): void => {
-    const work: Promise<void> = resultOf(message)
+  const answer = (subject: string, message: Msg): void => {
+    const work: Promise<void> = resultOf(subject, message)
       .catch(failureOf)
       .then((result) => void message.respond(replyOf(result, connection.info?.max_payload)))
       .catch(warn)
@@ -85,7 +87,10 @@ export async function serveNats({ call, events, logger, hive }: NatsParts, url: 
     running.add(work);
   };
   const subscriptions = [...new Set([...Object.keys(verbBySubject), ...hive.keys()])].map((subject) =>
-    connection.subscribe(subject, { queue: "cfs", callback: (error, message) => (error === null ? answer(message) : warn(error)) }),
+    connection.subscribe(subject, {
+      queue: "cfs",
+      callback: (error, message) => (error === null ? answer(subject, message) : warn(error)),
+    }),
   );
   const publish = (event: VolumeEvent): void => {
     if (!connection.isClosed()) connection.publish("ebs.events", JSON.stringify(event));
