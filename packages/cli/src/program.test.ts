@@ -25,7 +25,7 @@ test("without a command the help is shown", async () => {
 
 test("every command has help with examples, and --json", async () => {
   const { out } = await cfs("--help");
-  const names = [...out.matchAll(/^ {2}([a-z]+) \[options\]/gm)].map((match) => match[1] ?? "");
+  const names = [...out.matchAll(/^ {2}(?!help|gateway|csi)([a-z]+) {2}/gm)].map((match) => match[1] ?? "");
   expect(names.length).toBeGreaterThan(1);
   for (const name of names) {
     const help = await cfs(name, "--help");

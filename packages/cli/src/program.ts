@@ -8,10 +8,12 @@
 import { oneOf, ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError, Help } from "commander";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
+import type { Guess } from "./guesses.ts";
+import { groupByTask, taskHelp } from "./help-groups.ts";
 import { logLevelFlag } from "./input/log-level-option.ts";
 import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
-import { addSiblingVerbs, withSafeHint } from "./verbs.ts";
+import { addSiblingVerbs, isVerb, safeExample, withSafeHint } from "./verbs.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
 export type CommandFactory = (ui: Ui, ended: Ended) => Command;
@@ -36,6 +38,7 @@ const commands: Readonly<Record<string, () => Promise<CommandFactory>>> = {
   kubernetes: async () => (await import("./commands/kubernetes.ts")).kubernetesCommand,
   conduit: async () => (await import("./commands/conduit.ts")).conduitCommand,
   status: async () => (await import("./commands/status.ts")).statusCommand,
+  dashboard: async () => (await import("./commands/dashboard.ts")).dashboardCommand,
   info: async () => (await import("./commands/info.ts")).infoCommand,
   top: async () => (await import("./commands/top.ts")).topCommand,
   du: async () => (await import("./commands/du.ts")).duCommand,
@@ -75,7 +78,7 @@ async function buildProgram(ui: Ui, ended: Ended, word = ""): Promise<Command> {
     .usage("COMMAND [options]")
     .version(ownVersion(), "-V, --version", "show the version of cfs")
     .helpOption("-h, --help", "show this help, or that of a command")
-    .helpCommand("help [command]", "show the help of a command")
+    .addHelpText("after", taskHelp)
     .addHelpText(
       "after",
       "\nEvery command takes --help (with examples) and --json (one JSON value on stdout).\nExit codes: 0 ok, 1 failed, 2 wrong usage, 3 something is not healthy, 130 interrupted.",
@@ -99,7 +102,8 @@ export function commandTree(): Promise<Command> {
 function refuse(command: Command, path: string, reason: CommanderError): never {
   if (reason.exitCode === 0) throw reason;
   const message = reason.code === "commander.help" ? "a command is missing" : reason.message.replace(/^error: /, "").replaceAll("\n", " ");
-  throw new UsageError(withSafeHint(message, command), `see: ${path} --help`);
+  const example = safeExample(command, /^unknown option '--([a-z-]+)/.exec(message)?.[1]);
+  throw new UsageError(withSafeHint(message, command), `${example === undefined ? "" : `for example: ${example}; `}see: ${path} --help`);
 }
 
 /**
@@ -122,16 +126,19 @@ function settle(command: Command, ui: Ui, path: string): void {
   for (const option of command.options)
     if (option.argChoices && option.long !== logLevelFlag) option.argParser(flag(oneOf(option.argChoices, "a choice")));
   addSiblingVerbs(command);
-  showOtherNames(command);
+  showNames(command, groupByTask(command, path));
   for (const child of command.commands) settle(child, ui, `${path} ${child.name()}`);
 }
 
-/** Commander would show the first alias beside the name, and none of the others. */
-function showOtherNames(command: Command): void {
+/**
+ * Commander would show the first alias beside the name, and none of the others. A long list has
+ * only names, which leaves space for the descriptions.
+ */
+function showNames(command: Command, isLong: boolean): void {
   const withoutAlias = (text: string): string => text.replace(/\|[a-z]+/, "");
   const help = new Help();
   command.configureHelp({
-    subcommandTerm: (child) => withoutAlias(help.subcommandTerm(child)),
+    subcommandTerm: (child) => (isLong ? child.name() : withoutAlias(help.subcommandTerm(child))),
     commandUsage: (own) => withoutAlias(help.commandUsage(own)),
   });
   if (command.aliases().length > 0) command.addHelpText("after", `\nOther names: ${command.aliases().join(", ")}`);
@@ -148,38 +155,84 @@ function report(failure: Failure, ui: Ui): void {
   if (failure.stack !== null) for (const line of failure.stack.split("\n")) ui.note(line);
 }
 
-function asksForJson(args: readonly string[]): boolean {
+function flagsOf(args: readonly string[]): readonly string[] {
   const end = args.indexOf("--");
-  return (end === -1 ? args : args.slice(0, end)).includes("--json");
+  return end === -1 ? args : args.slice(0, end);
 }
 
-/**
- * `cfs help WORD`: commander shows its own help for a word that is no command, as if none was
- * given.
- */
-function mustKnow(program: Command, args: readonly string[]): void {
-  const [first, word] = args;
-  if (first !== "help" || word === undefined || word.startsWith("-")) return;
-  if (program.commands.some((command) => command.name() === word || command.aliases().includes(word))) return;
-  throw new UsageError(`unknown command '${word}'`, "see: cfs --help");
+/** How far the words of a command line lead. */
+interface Reading {
+  /** The command line, with `--help` in place of the command `help`. */
+  readonly args: readonly string[];
+  readonly knownCount: number;
+  /** The word behind them, if it can be meant as a part of the command. */
+  readonly stray: string | null;
+  /** Whether that word can also be an argument. */
+  readonly mayBeArgument: boolean;
+  readonly hadHelpWord: boolean;
+}
+
+function readingOf(program: Command, typed: readonly string[]): Reading {
+  const args = [...typed];
+  let [command, knownCount, hadHelpWord] = [program, 0, false];
+  for (let word = args[0]; word !== undefined && !word.startsWith("-"); word = args[knownCount]) {
+    const name = word;
+    const child = command.commands.find((one) => one.name() === name || one.aliases().includes(name));
+    const mayBeArgument = command.registeredArguments.length > 0;
+    if (child !== undefined) [command, knownCount] = [child, knownCount + 1];
+    else if (word === "help" && !mayBeArgument && !hadHelpWord) {
+      args.splice(knownCount, 1);
+      args.splice(args.includes("--") ? args.indexOf("--") : args.length, 0, "--help");
+      hadHelpWord = true;
+    } else return { args, knownCount, stray: mayBeArgument && !isVerb(word) ? null : word, mayBeArgument, hadHelpWord };
+  }
+  return { args, knownCount, stray: null, mayBeArgument: false, hadHelpWord };
+}
+
+/** Null after a success. */
+function failureOf(program: Command, args: readonly string[]): Promise<Failure | null> {
+  return program.parseAsync([...args], { from: "user" }).then(() => null, describeFailure);
+}
+
+/** Only this loads all commands, so a command line that is right starts as fast as it can. */
+async function runGuessing(program: Command, reading: Reading, ui: Ui, ended: Ended): Promise<Failure | null> {
+  const { args, knownCount, stray, mayBeArgument } = reading;
+  const wantsHelp = flagsOf(args).some((word) => word === "--help" || word === "-h");
+  // As it is typed, the line may be right. Then no guess may run in its place.
+  const isTyped = mayBeArgument && !wantsHelp;
+  const typedFailure = isTyped ? await failureOf(program, args) : null;
+  if (isTyped && typedFailure === null) return null;
+  const [{ guessesFor, hintFor, onlyLooks }, whole] = await Promise.all([import("./guesses.ts"), buildProgram(ui, ended)]);
+  const explainsStray = ({ wordCount }: Guess): boolean => wordCount > knownCount;
+  const guesses = guessesFor(whole, args, knownCount).filter((guess) => !mayBeArgument || explainsStray(guess));
+  const [first] = guesses;
+  if (typedFailure !== null) return first === undefined ? typedFailure : { ...typedFailure, next: hintFor(guesses) };
+  if (first !== undefined && guesses.length === 1 && (wantsHelp ? explainsStray(first) : onlyLooks(first))) {
+    if (!wantsHelp && !ui.isJson) ui.note(`cfs: this is: cfs ${first.path.join(" ")}`);
+    return failureOf(whole, [...first.path, ...(wantsHelp ? ["--help"] : args.slice(first.wordCount))]);
+  }
+  if (first !== undefined && explainsStray(first))
+    throw new UsageError(`unknown command '${args.slice(0, first.wordCount).join(" ")}'`, hintFor(guesses));
+  if (reading.hadHelpWord && knownCount === 0) throw new UsageError(`unknown command '${stray}'`, "see: cfs --help");
+  const failure = await failureOf(program, args);
+  if (failure === null || first === undefined || failure.message.includes("Did you mean")) return failure;
+  return { ...failure, next: `${hintFor(guesses)}; ${failure.next}` };
+}
+
+async function run(typed: readonly string[], ui: Ui, ended: Ended): Promise<Failure | null> {
+  const program = await buildProgram(ui, ended, typed[0]);
+  const reading = readingOf(program, typed.length === 0 ? ["--help"] : typed);
+  return reading.stray === null ? failureOf(program, reading.args) : runGuessing(program, reading, ui, ended);
 }
 
 /** Runs `cfs ARGS`. Never throws and never exits the process: the caller uses the exit code. */
 export async function runCli(args: readonly string[], parts: UiParts): Promise<ExitCode> {
   const ui = new Ui(parts);
   // Known before commander reads the flags, because a wrong flag must be reported in JSON as well.
-  ui.isJson = asksForJson(args);
+  ui.isJson = flagsOf(args).includes("--json");
   const ended: Ended = { exitCode: exitCodes.ok };
-  try {
-    const program = await buildProgram(ui, ended, args[0]);
-    mustKnow(program, args);
-    if (args.length === 0) program.outputHelp();
-    else await program.parseAsync([...args], { from: "user" });
-    return ended.exitCode;
-  } catch (reason) {
-    const failure = describeFailure(reason);
-    if (failure === null) return exitCodes.ok;
-    report(failure, ui);
-    return failure.exitCode;
-  }
+  const failure = await run(args, ui, ended).catch(describeFailure);
+  if (failure === null) return ended.exitCode;
+  report(failure, ui);
+  return failure.exitCode;
 }

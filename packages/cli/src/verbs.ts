@@ -5,6 +5,7 @@
  * group has itself always wins.
  */
 import type { Command } from "commander";
+import { examplesOf } from "./commands/command.ts";
 
 interface Family {
   /** What people type. */
@@ -50,6 +51,24 @@ export function addSiblingVerbs(group: Command): void {
     const taken = new Set(group.commands.flatMap((one) => [one.name(), ...one.aliases()]));
     meant.aliases(words.filter((word) => !taken.has(word)));
   }
+}
+
+export function isVerb(word: string): boolean {
+  return word === "set" || families.some(({ words }) => words.includes(word));
+}
+
+/**
+ * An example of a command without subcommands. After an unknown `flag` it is one with that word,
+ * also of a sibling. None shows a way to destroy something.
+ */
+export function safeExample(command: Command, flag = ""): string | undefined {
+  if (command.commands.length > 0) return undefined;
+  const { parent } = command;
+  // The commands right below cfs and cfs admin have nothing in common.
+  const siblings = !parent?.parent || parent.name() === "admin" ? [] : parent.commands;
+  const safe = (one: Command): string[] => examplesOf(one).filter((line) => !line.split(" ").some((word) => destructive.has(word)));
+  const hasWord = (line: string): boolean => line.split(" ").some((word) => word === `--${flag}` || word === flag);
+  return (flag === "" ? undefined : [command, ...siblings].flatMap(safe).find(hasWord)) ?? safe(command)[0];
 }
 
 /** Commander chooses its hints by spelling alone. `message` ends with them. */

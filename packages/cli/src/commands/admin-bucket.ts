@@ -97,6 +97,7 @@ function setCommand(ui: Ui): Command {
     description: "change the main settings of a bucket; the others stay",
     examples: [
       ["cfs admin bucket set photos --versioning on", "keep what is replaced or deleted"],
+      ["cfs admin bucket set photos --access public", "share it: everybody may read its objects"],
       ["cfs admin bucket set logs --expire-days 30", "delete older objects"],
     ],
   })

@@ -16,6 +16,15 @@ function hints({ url, validMs, fingerprint, isLocal, host }: DashboardLinkReply)
   ];
 }
 
+export async function printDashboardLink({ server }: ServerFlags, ui: Ui): Promise<DashboardLinkReply> {
+  const link = await withAdmin(server, ui, (admin) => admin.dashboard.link({ visitor: null }), { mayAskAny: true });
+  ui.result(link, () => {
+    ui.printLines([shownText(link.url)]);
+    for (const line of hints(link)) ui.note(shownText(line));
+  });
+  return link;
+}
+
 export function adminDashboardCommand(ui: Ui): Command {
   return newCommand({
     name: "dashboard",
@@ -24,11 +33,5 @@ export function adminDashboardCommand(ui: Ui): Command {
       ["cfs admin dashboard", "the server needs --http; if it is down, another one of its cluster answers"],
       ["cfs admin dashboard --server n2:9400", "the dashboard of that server"],
     ],
-  }).action(async ({ server }: ServerFlags) => {
-    const link = await withAdmin(server, ui, (admin) => admin.dashboard.link({ visitor: null }), { mayAskAny: true });
-    ui.result(link, () => {
-      ui.printLines([shownText(link.url)]);
-      for (const line of hints(link)) ui.note(shownText(line));
-    });
-  });
+  }).action(async (flags: ServerFlags) => void (await printDashboardLink(flags, ui)));
 }

@@ -94,7 +94,7 @@ function addServerOption(command: Command): void {
 export function adminCommand(ui: Ui, ended: Ended): Command {
   const admin = newCommand({
     name: "admin",
-    description: "manage a server: status, drives, scrub, mounts, who may connect",
+    description: "manage drives, snapshots, quotas, buckets, mail and access",
     examples: [
       ["cfs admin status", "health, drives, capacity"],
       ["cfs admin drive list", "the drives and their state"],

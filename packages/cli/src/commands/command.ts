@@ -10,10 +10,21 @@ export interface CommandText {
   readonly examples: readonly (readonly [line: string, meaning: string])[];
 }
 
+const exampleLines = new WeakMap<Command, readonly string[]>();
+
+export function examplesOf(command: Command): readonly string[] {
+  return exampleLines.get(command) ?? [];
+}
+
 export function newCommand({ name, description, examples }: CommandText): Command {
   const width = Math.max(...examples.map(([line]) => line.length));
   const lines = examples.map(([line, meaning]) => `  ${line.padEnd(width)}  ${meaning}`);
-  return new Command(name)
+  const command = new Command(name);
+  exampleLines.set(
+    command,
+    examples.map(([line]) => line),
+  );
+  return command
     .description(description)
     .helpOption("-h, --help", "show this help")
     .option("--json", "print the result as one JSON value")

@@ -23,7 +23,10 @@ export function quotaCommand(ui: Ui): Command {
   return newCommand({
     name: "quota",
     description: "show the quotas of a directory, of you and of your groups",
-    examples: [["cfs quota /mnt/cfs/projects/a", "what limits your files there"]],
+    examples: [
+      ["cfs quota /mnt/cfs/projects/a", "what limits your files there"],
+      ["cfs admin quota set /projects/a --bytes 10T", "an administrator sets a quota"],
+    ],
   })
     .argument("[path]", clusterPathHelp, ".")
     .addOption(serverOption())
