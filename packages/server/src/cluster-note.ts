@@ -6,7 +6,7 @@
  * The note is only a guard: a server runs without it.
  */
 import { globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { CfsError, shellWord } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
@@ -27,6 +27,12 @@ function textOf(note: string): string {
   } catch {
     return "";
   }
+}
+
+/** The server that has last run on these directories. */
+export function notedServer(home: string, data: readonly string[]): { readonly clusterId: string; readonly node: number } | null {
+  const [note] = notesOn(home, data);
+  return note === undefined ? null : { clusterId: basename(dirname(note)), node: Number(/\d+/.exec(basename(note))?.[0]) };
 }
 
 /** For empty directories that are about to get a new file system. */

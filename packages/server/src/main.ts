@@ -20,16 +20,7 @@ import {
   waitAtMost,
 } from "@cfs/core";
 import type { Logger, LogLevel } from "@cfs/core";
-import {
-  BlockThreads,
-  keepScrubbed,
-  keepStateFiles,
-  mustBePrivate,
-  mustHaveHome,
-  payloadPool,
-  stateDirectories,
-  Tickets,
-} from "@cfs/drives";
+import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool, stateDirectories, Tickets } from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, setWindowBudget, trimMemory } from "@cfs/native";
@@ -48,6 +39,7 @@ import { watchCpuWait } from "./insight/cpu-wait.ts";
 import { LoopWatch } from "./insight/loop-watch.ts";
 import { mustBeMember, shownLineage, watchMembers } from "./member-check.ts";
 import { MemoryTrim } from "./memory-trim.ts";
+import { mustHaveLastWrites } from "./missing-drives.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openOrJoin } from "./open-or-join.ts";
@@ -75,7 +67,10 @@ export interface ServerOptions
     MemoryOptions,
     EncryptionOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
-    Pick<NodeOptions, "acceptsOldDrives" | "holdsUpgrade" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs"> {
+    Pick<
+      NodeOptions,
+      "acceptsOldDrives" | "isUnattended" | "holdsUpgrade" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond" | "scrubPeriodMs"
+    > {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;
@@ -156,7 +151,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const { io, keys } = await openIo(atStop, { ...memory, clock, machineClock, random, logger }, options);
   const { drives, shardCount } = await openOrJoin({ io, keys, random, clock, logger }, options);
   stack.defer(() => drives.close());
-  mustHaveHome(drives);
+  await mustHaveLastWrites(logger, options, drives);
   stack.use(await startTraces(logger, { ...options, service: "cfs-server", fields: { node: drives.node } }));
   if (ownsProcess === true) endAtDefects(drives.list, keys);
   const guard = await openWorkerGuard(drives.list, keys, logger, clock.watches);

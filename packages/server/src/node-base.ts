@@ -12,6 +12,7 @@ import { NativeAppends } from "@cfs/native";
 import { NetworkTransport } from "@cfs/rpc";
 import type { Connection, Relay, Transport } from "@cfs/rpc";
 import { loadTierEarly, mustBeRestored } from "@cfs/tier";
+import { loneCopyNoter } from "./missing-drives.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
@@ -63,6 +64,7 @@ export async function openNodeBase(
       driveName: (driveId) => drives.nameOf(driveId),
       isDegraded: options.degraded,
       plan: drives.plan,
+      onLoneCopy: loneCopyNoter(logger, options, drives),
     },
     (driveId, reason) => onDriveFailed(driveId, reason),
   );

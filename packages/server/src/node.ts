@@ -228,7 +228,7 @@ export class Node {
   }
 
   #openNotices(): NodeNotices {
-    const parts = { ...this.#parts, ...this.#callsParts, replicas: this.#replicas };
+    const parts = { ...this.#parts, ...this.#callsParts, replicas: this.#replicas, disks: () => this.#upkeep.disks.registry };
     return openNotices(
       { ...parts, facts: () => this.#ownFacts, coordinator: () => this.#serving.current?.admin?.status ?? null },
       this.#options,

@@ -29,14 +29,16 @@ const enrolTimeoutMs = 15_000;
 /** The drives of this node. New ones join the cluster that `options` names, or make a new one. */
 export async function openOrJoin(
   parts: Parameters<typeof openDrives>[0] & { readonly keys: DriveKeys },
-  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret }: ServerOptions,
+  options: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
+  const { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret } = options;
   mustBeRepaired(data);
   const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
   if (isNew && join === null && !isInit) mustNotBeOfCluster(home, data);
   // A wrong bucket must leave new drives empty.
   if (tier !== undefined && isNew) await (await import("@cfs/tier/recovery")).checkBucket(parts, tier, null);
-  if (join === null) return { drives: await openDrives(parts, data, { isDegraded }), shardCount };
+  if (join === null)
+    return { drives: await openDrives(parts, data, { isDegraded: isDegraded || options.isUnattended === true }), shardCount };
   let secrets: NodeSecrets | null = null;
   let enrolment: Enrolment | null = null;
   const address = ownAddress(listen, advertise);

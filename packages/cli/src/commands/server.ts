@@ -57,6 +57,7 @@ import { checkHosted, HostedGateway } from "../s3/hosted-gateway.ts";
 import { type HostedOptions, hostedOptions, parseHostedListen } from "../s3/hosted-options.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
+import { startMaybeUnattended, type UnattendedFlags } from "../server/unattended-start.ts";
 import { configuredInstances } from "../setup/config-files.ts";
 import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import type { BucketFlags } from "../tier/tier-key.ts";
@@ -94,12 +95,11 @@ function isHeldByEnvironment(): boolean {
   }
 }
 
-export interface ServerStartFlags extends BucketFlags, Omit<ServerFile, "labels" | "s3"> {
+export interface ServerStartFlags extends BucketFlags, UnattendedFlags, Omit<ServerFile, "labels" | "s3"> {
   readonly s3?: string;
   readonly acceptOldDrives?: true;
   readonly label?: readonly string[];
   readonly config?: string;
-  readonly create?: boolean;
   readonly thenStop?: true;
 }
 
@@ -169,6 +169,7 @@ export async function serverOptions(
     http: flags.http ?? file.http ?? null,
     logLevel: flags.log ?? file.log ?? "info",
     degraded: flags.degraded ?? file.degraded ?? false,
+    isUnattended: flags.isUnattended,
     acceptsOldDrives: flags.acceptOldDrives ?? false,
     // Any of them is enough, because a hold that is overruled by mistake cannot be had back.
     holdsUpgrade: isHeldByEnvironment() || (flags.holdUpgrade ?? file.holdUpgrade ?? false),
@@ -476,7 +477,11 @@ function startCommand(ui: Ui): Command {
     .option("--no-create", "fail if the drives are empty, instead of creating a file system")
     .option("--degraded", "start without drives that are missing or damaged")
     .option("--accept-old-drives", "start once from a backup of the drives; can lose data")
-    .action(async (flags: FlagsWithS3) => runWithS3(flags, "start", ui));
+    .action(async (flags: FlagsWithS3) => {
+      sizeThreadPool();
+      const place = (): Promise<ServerOptions> => serverOptions({ ...flags, s3: "", create: true }, "join");
+      await startMaybeUnattended(ui, place, (more) => runWithS3({ ...flags, ...more }, "start", ui));
+    });
 }
 
 export function serverCommand(ui: Ui): Command {

@@ -176,7 +176,15 @@ async function untilServing({ options: { listen }, unit }: Server, ui: Ui): Prom
 }
 
 function reportWithoutSystemd(user: ServiceUser, ui: Ui): void {
-  const asUser = ["setpriv", `--reuid=${user.uid}`, `--regid=${user.gid}`, "--clear-groups", "env", `HOME=${user.home}`];
+  const asUser = [
+    "setpriv",
+    `--reuid=${user.uid}`,
+    `--regid=${user.gid}`,
+    "--clear-groups",
+    "env",
+    `HOME=${user.home}`,
+    "CFS_DRIVE_WAIT=30s",
+  ];
   const command = [...asUser, ownProgram(), "server", "start", "--no-create", "--config", serverConfigPath].map(shellWord).join(" ");
   ui.result({ config: serverConfigPath, unit: null, command }, () => {
     ui.print("the drives belong to the cluster; systemd does not run here, so let your service manager run this as root:");

@@ -112,9 +112,7 @@ export class DriveWatch {
     const identity = await readIdentity(this.#parts.io, drive.path).catch((reason: unknown) => {
       const error = CfsError.from(reason);
       if (error.code !== "NOT_FOUND") throw error;
-      throw new CfsError("NOT_FOUND", `${drive.path} is not this drive any more: its disk was unmounted or emptied`, {
-        cause: error,
-      });
+      throw new CfsError("NOT_FOUND", `${drive.path} is empty, or its disk is not mounted`, { cause: error });
     });
     if (identity.driveId !== drive.driveId) {
       throw new CfsError("NO_DEVICE", `${drive.path} is now drive ${identity.driveId}, not ${drive.driveId}`);

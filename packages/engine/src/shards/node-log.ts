@@ -34,6 +34,8 @@ export interface NodeLogOptions {
   readonly isDegraded: boolean;
   /** Default: three copies on any drives. */
   readonly plan?: JournalPlan;
+  /** As in `JournalListener`. */
+  readonly onLoneCopy?: (driveId: string | null) => void;
 }
 
 export interface NodeLog {
@@ -67,6 +69,7 @@ export async function openNodeLog(
     },
     {
       onSynced: (milliseconds) => figures.logWrite.observeMs(milliseconds),
+      onLoneCopy: (driveId) => options.onLoneCopy?.(driveId),
       onDriveFailed: (drive, error) => onDriveFailed(drive.driveId, error),
     },
   );

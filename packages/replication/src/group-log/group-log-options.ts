@@ -20,6 +20,8 @@ export interface GroupLogListener {
   readonly onDriveFailed?: (drive: JournalDrive, error: CfsError) => void;
   /** A write to every copy took this long; once per write. */
   readonly onSynced?: (milliseconds: number) => void;
+  /** As in `JournalListener`. */
+  readonly onLoneCopy?: (driveId: string | null) => void;
 }
 
 export interface GroupLogOptions extends Omit<JournalOptions, "appliedIndex" | "totalBytesMax"> {

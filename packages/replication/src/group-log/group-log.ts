@@ -84,6 +84,7 @@ export class FileGroupLog implements GroupLog {
       {
         onDurable: (index) => log.#durable(index),
         onSynced: (milliseconds) => listener.onSynced?.(milliseconds),
+        onLoneCopy: (driveId) => listener.onLoneCopy?.(driveId),
         onDriveFailed: (drive, error) => listener.onDriveFailed?.(drive, CfsError.from(error)),
         onSpace: () => log.#spaceChanged(),
         onBroken: (error) => log.#break(CfsError.from(error)),

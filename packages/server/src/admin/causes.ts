@@ -141,6 +141,7 @@ class Causes {
       case "drive-draining":
         return this.#onDriveOf(one, "drive-failing");
       case "drive-failing":
+      case "drive-degrading":
         return this.#onDriveOf(one, "drive-lost");
       case "drive-hot":
         // Disks share their fans, and servers their air.

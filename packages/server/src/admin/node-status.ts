@@ -3,7 +3,6 @@
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
 import { mayFailOf } from "@cfs/api";
-import type { Margins } from "../notices/standing.ts";
 import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierStatus, Verdict } from "@cfs/api";
 import type { ClusterDrives, ClusterNodes, ClusterTime, Finding, NodeReports, ReplicaOverview, Upgrade } from "@cfs/cluster";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
@@ -163,12 +162,6 @@ export class NodeStatus {
       .catch((reason: unknown) => logger.debug("the settings were not read", { reason: CfsError.from(reason).message }));
     const scene = { servers: this.#servers, ...drivesWithDisks(this.#parts), drains: nodes.drains, mounts: engine.sessions.sessions };
     return { reasons: this.health().reasons, scene, isCurrent: engine.overview.isCurrent, space: this.fileSpace };
-  }
-
-  get margins(): Margins {
-    const { disks } = this.#parts.reports;
-    const hosts = this.#servers.map(({ number, host, address }) => [number, host ?? (disks.of(number)?.host || address)] as const);
-    return { hosts: new Map(hosts), mayFail: mayFailOf(this.protection, hosts.length) };
   }
 
   health(): Health {

@@ -125,16 +125,16 @@ test("a drive gives two messages, through a fail-over, restarts, the loss of its
   expect(await bed.see(60)).toEqual([]);
 });
 
-test("a notice leads with the host, the files and what may fail, and has no word of fragments", async () => {
+test("a notice leads with the host, the files and what may fail", async () => {
   const bed = await new Bed(1).add();
   bed.drives = [{ ...failed, node: 2 }];
-  await bed.see(60, ...lost, degraded, reason("repair-waits", "1 fragment waits for repair"));
+  await bed.see(60, ...lost, degraded);
   await bed.see(60, ...lost, reason("data-unreadable", "1 MiB of file data cannot be read"));
+  await bed.see(60, ...lost, { ...degraded, code: "key-locked" }, { ...degraded, code: "disk-shared", level: "note" });
+  expect(bed.inbox.messages.at(-1)?.text).toMatch(/Files: some files may not be readable\nMay fail now: no drive, but drives share a disk/);
   const [first, second] = bed.inbox.messages;
   expect(first?.title).toContain("warning: n2 | all files are readable | may fail now: no drive | drive d1");
   expect(first?.text).toMatch(/^Host: n2\nFiles: all files are readable\nMay fail now: no drive; the next failure/);
-  expect(first?.text).toContain("data have lost redundancy");
-  expect(first?.text).not.toContain("fragment");
   expect(second?.title).toMatch(/critical: .*some files cannot be read \|/);
 });
 

@@ -19,7 +19,6 @@ import { clusterView, ownView, senderOf } from "./verdict-view.ts";
 import type { Neighbourhood } from "./verdict-view.ts";
 
 export interface NodeNoticesParts extends NoticeFilesParts {
-  readonly self: number;
   readonly neighbourhood: () => Neighbourhood;
   /** Null unless this node coordinates, with a majority. */
   readonly sight: () => ClusterSight | null;
@@ -37,6 +36,11 @@ const keepWaitMs = 2_000;
 const callsAtOnce = 8;
 /** A server can restart between two looks, and have lost what its drives did not take. */
 const refreshMs = 3_600_000;
+
+export function sourceOf(clusterId: string, self: number): Source {
+  const name = `cluster ${clusterId.slice(0, 8)}`;
+  return { name, sender: `server ${self} on ${hostname()}`, dashboard: "", statusCommand: "cfs admin status" };
+}
 
 export class NodeNotices {
   readonly notifier: Notifier;
@@ -77,8 +81,7 @@ export class NodeNotices {
 
   get #source(): Source {
     const { self, secretPlace } = this.#parts;
-    const name = `cluster ${secretPlace.clusterId.slice(0, 8)}`;
-    return { name, sender: `server ${self} on ${hostname()}`, dashboard: this.dashboard, statusCommand: "cfs admin status" };
+    return { ...sourceOf(secretPlace.clusterId, self), dashboard: this.dashboard };
   }
 
   get #partners(): number[] {

@@ -9,13 +9,17 @@ import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
-import { blankBook, Copies, encodeBook, liveTargets, Sealer } from "@cfs/notices";
-import type { Book, Notifier, TargetOutline } from "@cfs/notices";
+import { blankBook, Copies, emptyBook, encodeBook, liveTargets } from "@cfs/notices";
+import type { Book, Notifier, Sealer, TargetOutline } from "@cfs/notices";
 import type { TextCipher } from "@cfs/storage";
 import type { SecretPlace } from "../trust/authority-secret.ts";
 import { SealingKeys } from "../trust/key-secrets.ts";
+import { HomeBook, sealerOf } from "./home-book.ts";
 
 export interface NoticeFilesParts {
+  readonly self: number;
+  /** Default: false. */
+  readonly hasHomeCopy?: boolean;
   /** Those that are in service now. */
   readonly drives: () => readonly { readonly path: string; readonly driveId: string }[];
   readonly keys: TextCipher;
@@ -47,6 +51,8 @@ export class NoticeFiles {
   readonly #authorityKeys: () => Promise<Buffer[]>;
   /** By the id of the drive. */
   readonly #copies: Copies<string>;
+  readonly #home: HomeBook;
+  readonly #homeCopy: Copies<"home">;
   #newestKey: Buffer | undefined;
 
   constructor(parts: NoticeFilesParts, notifier: Notifier) {
@@ -55,7 +61,14 @@ export class NoticeFiles {
     this.#parts = parts;
     this.#notifier = notifier;
     this.#authorityKeys = () => sealingKeys.read().catch(() => []);
-    this.#sealer = new Sealer(random, join(secretPlace.home, ".cfs", secretPlace.clusterId, "notices.key"), this.#authorityKeys);
+    this.#sealer = sealerOf(random, secretPlace);
+    this.#home = new HomeBook(this.#sealer, secretPlace, parts.self);
+    this.#homeCopy = new Copies({
+      clock,
+      book: () => notifier.book,
+      write: (_, book) => this.#home.write(book),
+      onFailure: (_, { text }) => logger.warn("a start that fails may send no notice", { file: this.#home.path, reason: text }),
+    });
     this.#copies = new Copies({
       clock,
       book: () => notifier.book,
@@ -85,17 +98,23 @@ export class NoticeFiles {
           logger.warn("a copy of the notices was not read", { file, reason: CfsError.from(reason).text });
       }
     };
+    // So the cluster reports the end of what a failed start has sent.
+    if (this.#parts.hasHomeCopy === true) this.#notifier.merge({ ...emptyBook, troubles: (await this.#home.read()).troubles });
     await Promise.all(drives().map(({ path }) => read(join(path, fileName))));
   }
 
   async save(): Promise<void> {
     const [newest = this.#newestKey] = await this.#authorityKeys();
     // The operator removes the old secret soon after adding a new one.
-    if (newest !== this.#newestKey) this.#copies.forget();
+    if (newest !== this.#newestKey) for (const copies of [this.#copies, this.#homeCopy]) copies.forget();
     this.#newestKey = newest;
     const { book } = this.#notifier;
     if (liveTargets(book).some(({ route }) => typeof route === "string")) this.#notifier.merge(await this.#sealer.unseal(book));
-    await this.#copies.update(this.#parts.drives().map(({ driveId }) => driveId));
+    const { drives, hasHomeCopy } = this.#parts;
+    await Promise.all([
+      this.#copies.update(drives().map(({ driveId }) => driveId)),
+      this.#homeCopy.update(hasHomeCopy === true ? ["home"] : []),
+    ]);
   }
 
   async #write(driveId: string, book: Book): Promise<void> {

@@ -10,6 +10,9 @@ import type { ClusterSight } from "./standing.ts";
 
 const codes = (...all: readonly ReasonCode[]): readonly string[] => all;
 
+/** A server sends this itself, as its process ends. The subject is its number. */
+export const notRunningCode = "server-not-running";
+
 const losses = codes("drive-lost", "drive-failing", "drive-suspect", "drives-silent", "server-down", "server-silent", "domain-down");
 /** A loss leaves these behind for a while. */
 const aftermath = codes("data-degraded", "data-at-risk", "repair-waits", "server-behind", "no-spare-server", "state-copies", "not-checked");
@@ -17,28 +20,11 @@ const passing = [...aftermath, ...codes("server-overloaded", "latency-missed", "
 /** Whichever server reports that nobody serves, and for whichever reason, it is one trouble. */
 const outage = { code: "no-majority", subject: "", level: "critical" } as const;
 
-/** Who reads a notice at night knows files and disks. */
-const plainWords: readonly (readonly [pattern: RegExp, words: string])[] = [
-  [/\black fragments\b/, "have lost redundancy"],
-  [/\blacks fragments\b/, "lacks redundancy"],
-  [/\btoo few fragments\b/, "too little redundancy"],
-  [/\bfragment \d+ of segment \d+\b/, "a piece of a file"],
-  [/(?<=^|\s)fragments(?=\s|$)/g, "pieces of files"],
-  [/(?<=^|\s)fragment(?=\s|$)/g, "piece of a file"],
-];
-/** Their texts have no names that people have chosen. */
-const aboutFragments = codes("data-degraded", "data-at-risk", "no-place", "repair-waits", "repair-failed", "server-draining");
-
-function plain(code: string, text: string): string {
-  return aboutFragments.includes(code) ? plainWords.reduce((rest, [pattern, words]) => rest.replace(pattern, words), text) : text;
-}
-
 function findingsOf({ level, head, consequences }: Problem): Finding[] {
   // The warnings below a maintenance are planned.
   if (level === "note" || (level === "warning" && head.level === "note")) return [];
-  const { code, subject, command, manual } = head;
-  const [text, advice] = [plain(code, head.text), plain(code, head.advice)];
-  const lines = consequences.map((one) => plain(one.code, lineOf(one)));
+  const { code, subject, text, advice, command, manual } = head;
+  const lines = consequences.map(lineOf);
   const isDrive = command.startsWith("cfs admin drive replace ");
   const page = isDrive ? `servers?drive=${encodeURIComponent(subject)}` : code === failingCode ? "events" : "";
   const relations = { covers: consequences.map(keyOf), isPassing: passing.includes(code), follows: aftermath.includes(code) ? losses : [] };
@@ -55,12 +41,12 @@ export function clusterView(sight: ClusterSight): View {
   const endOf = (trouble: Trouble): string | null => {
     const { code, subject } = trouble;
     if (code === outage.code) return "the servers have a majority and serve again";
+    if (code === notRunningCode) return isCurrent ? (kindOf("server-down")?.story?.end(subject, scene) ?? null) : null;
     const story = kindOf(code)?.story;
     const isHidden = reasons.some(
       (one) => (one.level !== "note" && keyOf(one) === trouble.key) || story?.isReplacedBy?.(one, subject) === true,
     );
-    const end = isHidden || !isCurrent ? null : story === undefined ? "" : story.end(subject, scene);
-    return end && plain(code, end);
+    return isHidden || !isCurrent ? null : story === undefined ? "" : story.end(subject, scene);
   };
   const isWell = reasons.every(({ level, code }) => level === "note" || code === failingCode);
   return { standing: clusterStanding(sight), findings: problemsOf(reasons).flatMap(findingsOf), endOf, isWell, isServing: true };

@@ -22,6 +22,11 @@ export interface JournalListener {
   onDurable(index: number): void;
   /** A write to every copy took this long; once per completed batch. */
   onSynced?(milliseconds: number): void;
+  /**
+   * The only drive that has the newest records, or null when several have them. Called at each
+   * change, and before those records count as durable.
+   */
+  onLoneCopy?(driveId: string | null): void;
   /** A drive failed or hung: the journal has dropped it and goes on without it. */
   onDriveFailed(drive: JournalDrive, error: Error): void;
   /** A file became ready, or something waits for space on a drive (`Journal.space`). */

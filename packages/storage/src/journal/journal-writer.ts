@@ -37,6 +37,8 @@ export class JournalWriter {
   readonly #flush: () => void;
   #current: LogFile | null = null;
   #mustRoll = false;
+  /** As the listener knows it. */
+  #loneId: string | null | undefined;
   #lastIndex = 0;
   #durableIndex = 0;
   #pendingBytes = 0;
@@ -162,7 +164,13 @@ export class JournalWriter {
     const { current, files } = this;
     if (this.#pendingBytes > 0 || this.#mustRoll || this.#isClosing || !this.hasRoom || this.lacksSpace) return false;
     if (files.isBusy(current) || !files.hasEnoughCopies(current)) return false;
+    if (current.copies.length === 1) this.#noteCopies(current);
     return this.#loans.begin(borrower, current, this);
+  }
+
+  #noteCopies({ copies }: LogFile): void {
+    const loneId = copies.length === 1 ? (copies[0] as FileCopy).state.drive.driveId : null;
+    if (loneId !== this.#loneId) this.#listener.onLoneCopy?.((this.#loneId = loneId));
   }
 
   recall(): void {
@@ -344,6 +352,7 @@ export class JournalWriter {
     let isDone = false;
     for (let frame = this.#flight[0]; frame !== undefined && this.#isDurable(frame); frame = this.#flight[0]) {
       this.#flight.shift();
+      this.#noteCopies(frame.file);
       this.#listener.onSynced?.(this.#parts.clock.monotonicMs() - frame.submittedMs);
       frame.chunk.pinCount--;
       this.#pendingBytes -= frame.sizeBytes;

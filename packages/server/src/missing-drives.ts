@@ -1,0 +1,112 @@
+/**
+ * Whether a server may start without a drive while no operator is there to decide.
+ *
+ * The journal writes to two drives or more while it has them. So any one drive may be missing,
+ * unless it was the last that worked. The others cannot know that, because they were away. So
+ * `~/.cfs/CLUSTER/journal-NUMBER.json` says it, as { "loneDriveId": 32 hex or null }.
+ *
+ * Invariant: that note is true or gone before the journal acknowledges a write. Without the note,
+ * only an operator can leave a drive out.
+ */
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { mustHaveHome, readRegistry } from "@cfs/drives";
+import type { OpenDrives } from "@cfs/drives";
+import { noteCluster } from "./cluster-note.ts";
+import type { NodeOptions } from "./node-parts.ts";
+
+type Options = Pick<NodeOptions, "home" | "degraded" | "isUnattended">;
+
+const noteOf = (home: string, { clusterId, node }: OpenDrives): string => join(home, ".cfs", clusterId, `journal-${node}.json`);
+
+/** Undefined without a whole note. */
+function loneDriveIn(note: string): unknown {
+  try {
+    return (JSON.parse(readFileSync(note, "utf8")) as { loneDriveId?: unknown }).loneDriveId;
+  } catch {
+    return undefined;
+  }
+}
+
+function syncFolder(path: string): void {
+  const folder = openSync(path, "r");
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
+  }
+}
+
+/** For the journal. It blocks, so that no acknowledgement overtakes the note. */
+export function loneCopyNoter(logger: Logger, { home, isUnattended }: Options, drives: OpenDrives): (driveId: string | null) => void {
+  const note = noteOf(home, drives);
+  // A start by hand must keep the note true for the next boot.
+  const isKept = isUnattended === true || existsSync(note);
+  return (loneDriveId) => {
+    if (!isKept || loneDriveIn(note) === loneDriveId) return;
+    try {
+      mkdirSync(dirname(note), { recursive: true, mode: 0o700 });
+      // This works on a full disk too.
+      rmSync(note, { force: true });
+      syncFolder(dirname(note));
+      writeFileSync(note, `${JSON.stringify({ loneDriveId })}\n`, { mode: 0o600, flush: true });
+      syncFolder(dirname(note));
+    } catch (reason) {
+      logger.error("the drives with the last writes were not noted", { path: note, reason: CfsError.from(reason).text });
+    }
+  };
+}
+
+async function missingIds({ list, nodeId }: OpenDrives): Promise<string[]> {
+  const registry = await readRegistry(
+    list.map(({ path }) => path),
+    nodeId,
+  );
+  const members = registry?.drives.flatMap(({ driveId, state }) => (state === "member" ? driveId : [])) ?? [];
+  return members.filter((id) => !list.some(({ driveId }) => driveId === id));
+}
+
+/** Call it before the journal or the state is opened. */
+export async function mustHaveLastWrites(logger: Logger, { home, degraded, isUnattended }: Options, drives: OpenDrives): Promise<void> {
+  mustHaveHome(drives);
+  if (isUnattended !== true) return;
+  // By this note, a start that fails finds the targets of its notices.
+  await noteCluster(logger, home, drives);
+  if (degraded) return;
+  const refusal = (text: string): CfsError => {
+    const next =
+      "keep all disks, and mount what is missing; if it is lost forever, give up the writes that only it has: " +
+      "start with --degraded, or with `degraded: true` in the configuration, until you have replaced it";
+    return new CfsError("NO_DEVICE", text, { details: { next } });
+  };
+  const [loneId, { list, unusable }] = [loneDriveIn(noteOf(home, drives)), drives];
+  if (typeof loneId === "string" && !list.some(({ driveId }) => driveId === loneId))
+    throw refusal(`only one drive has the last writes, and it is missing: ${drives.nameOf(loneId)}`);
+  if (unusable.length === 0) return;
+  const missing = await missingIds(drives);
+  // Drives that know nothing of the unusable ones may have left before those came.
+  const names = missing.length >= unusable.length ? missing.map((id) => drives.nameOf(id)) : unusable.map(({ path }) => path);
+  if (names.length > 1) throw refusal(`${names.length} drives are missing, and only they may have the last writes: ${names.join("; ")}`);
+  if (loneId === undefined) throw refusal(`a drive is missing, and nothing shows that the others have the last writes: ${names.join()}`);
+}
+
+async function identityIn(path: string): Promise<{ readonly nodeId?: string; readonly driveId?: string }> {
+  try {
+    return { ...(JSON.parse(await readFile(join(path, "identity.json"), "utf8")) as object) };
+  } catch {
+    return {};
+  }
+}
+
+/** Whether each drive of the server is mounted, as far as its drives know. It only reads. */
+export async function areDrivesThere(data: readonly string[]): Promise<boolean> {
+  const named = await Promise.all(data.map(identityIn));
+  const registry = await readRegistry(data, named.find(({ nodeId }) => nodeId !== undefined)?.nodeId ?? "");
+  if (registry === null) return named.every(({ driveId }) => driveId !== undefined);
+  const members = registry.drives.filter(({ state }) => state === "member");
+  const found = [...named, ...(await Promise.all(members.map(({ path }) => identityIn(path))))];
+  return members.every(({ driveId }) => found.some((one) => one.driveId === driveId));
+}
