@@ -63,7 +63,7 @@ async function converse(
 ): Promise<readonly unknown[]> {
   const { user, password: pass, from, to, ca } = route;
   await once(connection, "connect");
-  const auth = route.oauth === undefined ? { user, pass } : ({ type: "OAuth2", user, accessToken: pass } as const);
+  const auth = { user, ...(route.oauth === undefined ? { pass } : { type: "OAuth2" as const, accessToken: pass }) };
   const transport = createTransport({
     connection,
     name: greetingName(ownHostname(), from),
@@ -75,13 +75,13 @@ async function converse(
     ...(user !== "" && { auth, forceAuth: true }),
   });
   const head = { messageId: `<${id}@${from.split("@")[1]}>`, headers: { "Auto-Submitted": "auto-generated" } };
-  const sent = await transport.sendMail({
+  const sent = (await transport.sendMail({
     ...head,
     from: { name: "cfs", address: from },
     to: to.map((address) => ({ name: "", address })),
     subject: title,
     text: `${text}\n`,
-  });
+  })) as { readonly rejectedErrors?: readonly unknown[] };
   return sent.rejectedErrors ?? [];
 }
 

@@ -79,7 +79,9 @@ function byKey(findings: readonly Finding[]): Map<string, Finding> {
   return new Map(Array.from(Map.groupBy(sorted, keyOf), ([key, group]) => [key, group.reduce(joined)]));
 }
 
-/** Those that are still critical become news again, all in one message and in their present words. */
+/**
+ * Those that are still critical become news again, all in one message and in their present words.
+ */
 function repeated(open: readonly Trouble[], found: ReadonlyMap<string, Finding>, stamp: number, nowMs: number): Trouble[] {
   const critical = open.flatMap((trouble) => {
     const finding = found.get(trouble.key);

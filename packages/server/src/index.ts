@@ -5,7 +5,7 @@ export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
 export type { RunningServer, ServerOptions } from "./main.ts";
 export { areDrivesThere } from "./missing-drives.ts";
-export { reportNotRunning } from "./notices/not-running.ts";
+export { reportNotRunning } from "./not-running.ts";
 export { planCluster } from "./plan/cluster-plan.ts";
 export type { ClusterPlan, DriveGroup } from "./plan/cluster-plan.ts";
 export type { Rebuild } from "./plan/rebuild-time.ts";

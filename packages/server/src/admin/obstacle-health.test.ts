@@ -12,7 +12,7 @@ test.each([
   const own = { self: 1, hasCoordinator: false, nodes, drives: [], stoppedWorkers: [], waits: () => [], fatal: null };
   const { level, reasons } = ownHealth({ ...own, lostMajority: obstacle.text, obstacle });
   expect([level, reasons.filter(({ isConsequence }) => !isConsequence).map((one) => one.code)]).toEqual(["critical", [code]]);
-  const { findings } = ownView(1, reasons);
+  const { findings } = ownView(1, "n1", reasons);
   expect(findings).toMatchObject([{ code: "no-majority", level: "critical" }]);
   expect(findings[0]?.advice).toContain(advice);
 });

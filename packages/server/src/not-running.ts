@@ -9,12 +9,12 @@ import { hostname } from "node:os";
 import { CfsError, jsonLogger, systemClock, systemRandom, wallMs } from "@cfs/core";
 import { Notifier } from "@cfs/notices";
 import type { Finding } from "@cfs/notices";
-import { notedServer } from "../cluster-note.ts";
-import type { ServerOptions } from "../main.ts";
-import { HomeBook, sealerOf } from "./home-book.ts";
-import { sourceOf } from "./node-notices.ts";
-import { idleStanding } from "./standing.ts";
-import { notRunningCode } from "./verdict-view.ts";
+import { notedServer } from "./cluster-note.ts";
+import type { ServerOptions } from "./main.ts";
+import { HomeBook, sealerOf } from "./notices/home-book.ts";
+import { sourceOf } from "./notices/node-notices.ts";
+import { idleStanding } from "./notices/standing.ts";
+import { notRunningCode } from "./notices/verdict-view.ts";
 
 const retryMs = 60_000;
 
