@@ -37,6 +37,45 @@ test("a policy opens only what it names, and only what its author can read", asy
   ]);
 });
 
+test("grants come in the order of AWS: the owner, then READ, then WRITE", async () => {
+  await using bed = await FeatureBed.start();
+  await bed.s3.putBucketAcl({ Bucket, ACL: "public-read-write" });
+  await bed.s3.putObject({ Bucket, Key: "k", Body: "x", ACL: "authenticated-read" });
+  const lists = [await bed.s3.getBucketAcl({ Bucket }), await bed.s3.getObjectAcl({ Bucket, Key: "k" })];
+  expect(
+    lists.map(({ Grants = [] }) =>
+      Grants.map(({ Grantee, Permission }) => `${Grantee?.ID ?? Grantee?.URI?.split("/").at(-1)} ${Permission}`),
+    ),
+  ).toEqual([
+    ["1000 FULL_CONTROL", "AllUsers READ", "AllUsers WRITE"],
+    ["1000 FULL_CONTROL", "AuthenticatedUsers READ"],
+  ]);
+});
+
+test("a policy can demand conditions for deletes and writes", async () => {
+  await using bed = await FeatureBed.start();
+  const { ETag } = await bed.s3.putObject({ Bucket, Key: "a", Body: "same" });
+  for (const key of ["b", "c"]) await bed.put(key, "same");
+  const creates = { Null: { "s3:if-none-match": "true" }, Bool: { "s3:ObjectCreationOperation": "true" } };
+  await setPolicy(
+    bed,
+    { ...statement("Deny", "s3:DeleteObject", "/*"), Condition: { Null: { "s3:if-match": "true" } } },
+    { ...statement("Deny", "s3:PutObject", "/*"), Condition: creates },
+  );
+  expect(await outcome(bed.s3.deleteObject({ Bucket, Key: "a" }))).toBe("AccessDenied");
+  await bed.s3.deleteObject({ Bucket, Key: "a", IfMatch: ETag });
+  const { Deleted, Errors } = await bed.s3.deleteObjects({ Bucket, Delete: { Objects: [{ Key: "b", ETag }, { Key: "c" }] } });
+  expect([Deleted, Errors]).toMatchObject([[{ Key: "b" }], [{ Key: "c", Code: "AccessDenied" }]]);
+  expect(await outcome(bed.put("a", "new"))).toBe("AccessDenied");
+  const key = { Bucket, Key: "a" };
+  const { UploadId } = await bed.s3.createMultipartUpload(key);
+  const part = await bed.s3.uploadPart({ ...key, UploadId, PartNumber: 1, Body: "new" });
+  const completion = { ...key, UploadId, MultipartUpload: { Parts: [{ PartNumber: 1, ETag: part.ETag }] } };
+  expect(await outcome(bed.s3.completeMultipartUpload(completion))).toBe("AccessDenied");
+  await bed.s3.completeMultipartUpload({ ...completion, IfNoneMatch: "*" });
+  expect(await bed.versions()).toEqual(["a=new*", "c=same*"]);
+});
+
 test("a Deny holds for the owner, for the source of a copy and for each of many keys", async () => {
   await using bed = await FeatureBed.start();
   for (const key of ["keep", "other"]) await bed.put(key, key);

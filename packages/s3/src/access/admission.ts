@@ -202,8 +202,8 @@ export class Admission {
   }
 
   #fact(
-    { headers, query, sourceAddress, isSecure }: S3Request,
-    { action, versionId }: Access,
+    { operation, headers, query, sourceAddress, isSecure }: S3Request,
+    { action, versionId, ifMatch }: Access,
     encryption: S3Request["headers"],
     name: ConditionKey,
   ): string | undefined {
@@ -223,6 +223,12 @@ export class Admission {
         return action.startsWith("ListBucket") ? query.get(name.slice(3)) : undefined;
       case "s3:versionid":
         return versionId ?? undefined;
+      case "s3:if-match":
+        return operation === "DeleteObjects" ? ifMatch : headers.get("if-match");
+      case "s3:if-none-match":
+        return headers.get("if-none-match");
+      case "s3:objectcreationoperation":
+        return action === "PutObject" ? String(["PutObject", "CopyObject", "CompleteMultipartUpload"].includes(operation)) : undefined;
       case "s3:x-amz-acl":
         return headers.get(aclHeader);
       case "s3:x-amz-server-side-encryption":

@@ -30,7 +30,8 @@ async function deleteOne(store: Store, request: S3Request): Promise<S3Response> 
 }
 
 async function remove(store: Store, request: S3Request, { key, versionId, conditions }: Target): Promise<Removal> {
-  const bucket = await store.hooks.authorize(request, request.bucket, { action: "DeleteObject", key, versionId }, store);
+  const access = { action: "DeleteObject", key, versionId, ifMatch: conditions?.ifMatch };
+  const bucket = await store.hooks.authorize(request, request.bucket, access, store);
   // The headers of the response are not those of one key.
   const own = { headers: request.headers, responseHeaders: {} };
   return store.hooks.remove({ bucket, key, request: own, conditions }, versionId);

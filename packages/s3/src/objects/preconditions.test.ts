@@ -94,6 +94,36 @@ test("a delete can ask for a size and a time", async () => {
   expect(await bed.get("k")).toBe("NoSuchKey");
 });
 
+test("with versions, a delete that fails its condition leaves no marker", async () => {
+  await using own = await FeatureBed.start("versions");
+  const [first, key] = [await own.put("k", "old"), { Bucket, Key: "k" }];
+  await own.put("k", "new");
+  expect(await outcome(own.s3.deleteObject({ ...key, IfMatch: etag }))).toBe("PreconditionFailed");
+  expect(await outcome(own.s3.deleteObject({ ...key, VersionId: first, IfMatch: hash("md5", "new") }))).toBe("PreconditionFailed");
+  const { Errors } = await own.s3.deleteObjects({ Bucket, Delete: { Objects: [{ Key: "k", ETag: etag }] } });
+  expect([Errors?.[0]?.Code, await own.versions()]).toEqual(["PreconditionFailed", ["k=new*", "k=old"]]);
+  expect(await own.s3.deleteObject({ ...key, IfMatch: hash("md5", "new") })).toMatchObject({ DeleteMarker: true });
+  expect(await outcome(own.s3.deleteObject({ ...key, IfMatch: "*" }))).toBe("NoSuchKey");
+  await own.s3.deleteObject({ ...key, VersionId: first, IfMatch: etag });
+  expect(await own.versions()).toEqual(["k=new", "k deleted*"]);
+});
+
+test.for(["plain", "versions"] as const)("a conditional delete never takes what another gateway has just written: %s", async (kind) => {
+  await using own = await FeatureBed.start(kind);
+  const other = await own.another();
+  for (let round = 0; round < 20; round++) {
+    const Key = `k${round}`;
+    await own.put(Key, "old");
+    const remove = (): Promise<unknown> =>
+      round % 2 === 0
+        ? own.s3.deleteObject({ Bucket, Key, IfMatch: etag })
+        : own.s3.deleteObjects({ Bucket, Delete: { Objects: [{ Key, ETag: etag }] } });
+    const [, removal] = await Promise.all([other.put(Key, "new"), outcome(remove())]);
+    expect([removal, await own.get(Key)]).toEqual([expect.stringMatching(/^(ok|PreconditionFailed)$/), "new"]);
+  }
+  other.s3.destroy();
+});
+
 test("of several writers that exclude the new content, only one writes", async () => {
   await bed.put("k", "old");
   const writers = [bed, await bed.another()].flatMap((each) => [each.as({}), each.as({})]);

@@ -22,6 +22,8 @@ export interface Access {
   readonly action: string;
   readonly key: string | null;
   readonly versionId: string | null;
+  /** The ETag of one key of DeleteObjects, which has no header for it. */
+  readonly ifMatch?: string | undefined;
 }
 
 export interface Removal {
