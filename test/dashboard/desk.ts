@@ -1,5 +1,5 @@
 /** An administrator with a browser and a terminal, at a cluster with certificates. */
-import { readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { shellWord } from "@cfs/core";
 import { freePort, programArguments, run, TestNode, withNodes } from "@cfs/testkit";
@@ -8,6 +8,7 @@ import type { Browser, Page } from "playwright-core";
 import { expect, onTestFinished, vi } from "vitest";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { expectAccessible, openBrowser, openTab } from "../insight/browser.ts";
+import { RoleHolder } from "../trust/role-holder.ts";
 
 export interface Desk {
   readonly cluster: NodeCluster;
@@ -34,6 +35,13 @@ export async function inspect(page: Page, name: string): Promise<void> {
     expect(await page.locator("dialog").evaluateAll((all) => all.some((one) => one.scrollWidth > one.clientWidth))).toBe(false);
     if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}-${width}.png`) });
   }
+}
+
+export async function holderOf({ cluster, first, paste }: Desk, grant: string): Promise<RoleHolder> {
+  const token = (await paste(`cfs admin token create --client --grant ${grant} --server ${first.address}`)).trim();
+  await mkdir(join(cluster.base, grant));
+  await paste(`echo ${token} | cfs enrol --token -`, grant);
+  return new RoleHolder(join(cluster.base, grant), first.address);
 }
 
 export async function withDesk(body: (desk: Desk) => Promise<void>): Promise<void> {

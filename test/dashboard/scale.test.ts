@@ -55,7 +55,7 @@ test.skipIf(whySkipped("the dashboard") !== null)("the pages of a large cluster 
   await page.getByRole("searchbox").fill("DOWN server");
   await expect.poll(() => page.getByRole("row").count()).toBe(5);
 
-  await visit("Gateways");
+  await visit("Volumes");
   await next("List of volumes");
   await expectText(page, "Volumes", /vm-25[^]*vm-29[^]*26 to 30 of 30/);
   await page.getByLabel("Filter: List of volumes").fill("vm-7");

@@ -132,6 +132,7 @@ export async function serveSimulatedSite(cluster: SimCluster): Promise<Simulated
   const site = new DashboardSite({
     ...parts,
     calls: calls as never,
+    courier: { move: () => Promise.reject(new CfsError("NOT_SUPPORTED", "a simulated server has no files")) },
     files: readPageFiles(),
     nodeId: "1".repeat(32),
     address: () => "server:1",

@@ -8,8 +8,7 @@ import { freePort, programArguments, run } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { expectText, openTab } from "../insight/browser.ts";
 import { whySkipped } from "../settings.ts";
-import { RoleHolder } from "../trust/role-holder.ts";
-import { inspect, visit, withDesk } from "./desk.ts";
+import { holderOf, inspect, visit, withDesk } from "./desk.ts";
 import type { Desk } from "./desk.ts";
 import { Dialog } from "./dialog.ts";
 
@@ -80,13 +79,6 @@ async function manageBuckets({ page, cfs, paste, cluster, first }: Desk, mount: 
   expect(await cfs("admin bucket list")).toMatchObject({ buckets: [{ name: "vault", uid: 7, settings: { hasObjectLock: true } }] });
 }
 
-async function holderOf({ cluster, first, paste }: Desk, grant: string): Promise<RoleHolder> {
-  const token = (await paste(`cfs admin token create --client --grant ${grant} --server ${first.address}`)).trim();
-  await mkdir(join(cluster.base, grant));
-  await paste(`echo ${token} | cfs enrol --token -`, grant);
-  return new RoleHolder(join(cluster.base, grant), first.address);
-}
-
 async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
   await mkdir(join(mount, "a"));
   await desk.cfs("admin tenant create a --path /a");
@@ -97,14 +89,16 @@ async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
   expect(await tenant.hear("bucketDelete", { name: "vault", root: "/../buckets" })).toContain("no S3 gateway serves");
   expect(await tenant.hear("bucketDelete", { name: "vault", tenant: "b" })).toContain("only your own tenant");
   const { page, troubles } = await openTab(desk.browser, await tenant.link());
-  await visit(page, "Gateways");
+  await visit(page, "Volumes");
   await expectText(page, "Volumes", "There is no volume");
-  await expectText(page, "Buckets", "There is no bucket");
   const dialog = await Dialog.open(page, "Create a volume", { Name: "db", Size: "4M" });
   expect(await dialog.command()).toMatch(/^# on a machine of the tenant a/);
   await dialog.finish("has 4.00 MiB");
+  await visit(page, "Buckets");
+  await expectText(page, "Buckets", "There is no bucket");
   await (await Dialog.open(page, "Create a bucket", { Name: "own", "User id": "5" })).finish("is ready");
   expect(await readdir(join(mount, "a/buckets"))).toEqual(["own"]);
+  await visit(desk.page, "Volumes");
   await expectText(desk.page, "Volumes", /db \(tenant a\)\s+ready\s+4.00 MiB/);
   await page.close();
   expect(troubles).toEqual([]);
@@ -151,8 +145,9 @@ async function scrub({ page, cfs, first, cluster }: Desk, mount: string): Promis
 test.skipIf(whySkipped("the dashboard") !== null)("volumes, buckets and the scrub are managed in a browser", { timeout: 600_000 }, () =>
   withDesk(async (desk) => {
     const { path } = await desk.cluster.mount("mount", desk.first);
-    await visit(desk.page, "Gateways");
+    await visit(desk.page, "Volumes");
     await manageVolumes(desk);
+    await visit(desk.page, "Buckets");
     await manageBuckets(desk, path);
     await keepRolesApart(desk, path);
     await scrub(desk, path);

@@ -38,10 +38,11 @@ async function showOwners({ page, cfs }: Desk): Promise<void> {
   await cfs("volume create db --size 4M");
   await cfs("volume attach db --client vm7");
   await cfs(`admin bucket create photos --user ${userInfo().username}`);
-  await visit(page, "Gateways");
+  await visit(page, "Volumes");
   await expectText(page, "Volumes", /db\s+ready[^]*vm7/);
-  await expectText(page, "Buckets", "photos");
   await inspect(page, "volume-writer");
+  await visit(page, "Buckets");
+  await expectText(page, "Buckets", "photos");
 }
 
 /** Only a far longer list is kept for long enough, so the reply gets its age here. */

@@ -52,6 +52,7 @@ async function visitRanges(page: Page): Promise<void> {
 }
 
 async function visitVolume(page: Page, operator: Operator, address: string): Promise<void> {
+  await open(page, "Volumes");
   await expectText(page, "Volumes", "There is no volume");
   await operator.must("volume create db --size 1G");
   await operator.must("volume snapshot db@monday");
@@ -62,6 +63,8 @@ async function visitVolume(page: Page, operator: Operator, address: string): Pro
   qemu.stdin.on("error", () => undefined);
   qemu.stdout.on("data", (text) => String(text).includes("qemu-io>") && setTimeout(write, 100));
   await expectText(page, "Volumes", new RegExp(String.raw`db\s+open\s+1.00 GiB\s+64.0 KiB\s+1\s+${hostname()} \(${address}\)`));
+  await expectAccessible(page);
+  await open(page, "Gateways");
   await expectText(page, "All gateways", new RegExp(String.raw`${address}\s+db\s+connected\s+\S+\s+\S+\s+0 B\s+\S+ KiB`));
   expect(await operator.must("admin volume list")).toMatch(/db +- +ready +1.00 GiB +64.0 KiB +1 /);
   await expectAccessible(page);
@@ -100,7 +103,9 @@ test.skipIf((whySkipped("the dashboard") ?? whyNoSamba()) !== null)("the dashboa
       );
     await visitVolume(page, operator, nbd.address);
     s3.child.kill("SIGSTOP");
+    await open(page, "Volumes");
     await expectText(page, "Volumes", /db\s+ready/);
+    await open(page, "Gateways");
     await expectText(page, "All gateways", /Written\/s\s+S3 on[^]*(silent|away)[^]*NBD on/i);
     s3.child.kill("SIGCONT");
     expect(await operator.must("admin gateway list")).toMatch(new RegExp(`nfs +${hostname()} +${nfs.address} +/home .* connected +0 `));

@@ -11,7 +11,7 @@ import { whySkipped } from "../settings.ts";
 import { patiently } from "./mail-flags.ts";
 
 async function addTarget({ page }: Desk, { url, user, password, ca }: MailServer): Promise<void> {
-  await visit(page, "Events");
+  await visit(page, "Notices");
   const fields = { Name: "ops", Recipients: "ops@example.org", "Mail server": url, User: user, Password: `not the ${password}` };
   const dialog = await Dialog.open(page, "Add a target of notices", fields);
   await dialog.box.getByText("More settings").press("Enter");
@@ -25,7 +25,7 @@ async function addTarget({ page }: Desk, { url, user, password, ca }: MailServer
 
 async function breakTarget({ cluster, first, page }: Desk, mail: MailServer): Promise<void> {
   mail.password = "another";
-  await visit(page, "Events");
+  await visit(page, "Notices");
   await (await Dialog.open(page, "Test the target ops")).finish("refuses the user or the password");
   await expectText(page, "Notices", "fails");
   await inspect(page, "notices");

@@ -20,13 +20,13 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill noticeList noticeTest
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
-    scrubStop volumeChange bucketList bucketCreate
+    scrubStop volumeChange bucketList bucketSizes bucketCreate
   `),
   admin: words(`
     shutdown safetySet nodeRemove nodeFail encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     kmsAdd kmsCheck kmsSet kmsRemove diskAutoDrain
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
-    volumeDelete volumeRollback bucketSet bucketDelete
+    volumeDelete volumeRollback bucketSet bucketDelete transferPlan
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish noticeAdd noticeRemove
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate
@@ -45,5 +45,5 @@ export const callsOfTenantAdmins: readonly string[] = words(`
   tenantList rateList quotaList keyCreate keyList keyRevoke policySet policyPlan policyShow policyList trashSet trashShow
   snapshotCreate snapshotList snapshotDelete snapshotDiff scheduleSet scheduleList scheduleRemove
   browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
-  volumeList volumeChange volumeDelete volumeRollback bucketList bucketCreate bucketSet bucketDelete
+  volumeList volumeChange volumeDelete volumeRollback bucketList bucketSizes bucketCreate bucketSet bucketDelete transferPlan
 `);

@@ -33,16 +33,20 @@ export const proofKey = "cfs-proof";
 interface CallOptions {
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function post<Reply>(name: string, request: object, { signal, timeoutMs = 20_000 }: CallOptions = {}): Promise<Reply> {
+/** Bytes go as they are, and any other request as JSON. */
+export async function post<Reply>(name: string, request: object, options: CallOptions = {}): Promise<Reply> {
+  const { signal, timeoutMs = 20_000, headers } = options;
+  const type = request instanceof ArrayBuffer ? "application/octet-stream" : "application/json";
   let response: Response;
   let body: unknown;
   try {
     response = await fetch(`${base}api/${name}`, {
       method: "POST",
-      headers: { "content-type": "application/json", "x-cfs-proof": localStorage.getItem(proofKey) ?? "" },
-      body: JSON.stringify(request),
+      headers: { ...headers, "content-type": type, "x-cfs-proof": localStorage.getItem(proofKey) ?? "" },
+      body: request instanceof ArrayBuffer ? request : JSON.stringify(request),
       // With "no-referrer", some browsers hide the origin, which the server checks.
       referrerPolicy: "strict-origin",
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])]),

@@ -13,6 +13,7 @@ import { keepNoticedPlace, returnToNoticedPlace } from "./noticed-place.ts";
 import { ActionHost } from "./parts/action.tsx";
 import { finishLogin, isBackFromProvider } from "./provider-login.ts";
 import { applyTheme } from "./theme.tsx";
+import { forgetTransfers } from "./transfers.ts";
 
 const show = (page: ComponentChildren): void => render(page, document.getElementById("app") ?? document.body);
 
@@ -23,6 +24,7 @@ function lock(kind: GateKind): void {
   if (kind !== "left") keepNoticedPlace();
   show(<Gate kind={kind} provider={provider} />);
   client.clear();
+  forgetTransfers();
 }
 
 const isLockedOut = (error: unknown): error is CallError => error instanceof CallError && error.status === 401;

@@ -19,6 +19,7 @@ import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { SiteConflictsPanel } from "./panels/sites.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
 import { SqlPanel } from "./panels/sql.tsx";
+import { TransfersPanel } from "./panels/transfers.tsx";
 import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VolumesPanel } from "./panels/volumes.tsx";
@@ -42,6 +43,7 @@ const callByPanel = new Map<FunctionComponent, CallName>([
   [SiteConflictsPanel, "siteConflictList"],
   [SnapshotsPanel, "snapshotList"],
   [SqlPanel, "indexQuery"],
+  [TransfersPanel, "transferPlan"],
   [TrashPanel, "trashShow"],
   [TreeMapPanel, "indexUsage"],
   [VolumesPanel, "volumeList"],

@@ -36,6 +36,7 @@ import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
 import { LatencyPanel, OperationsPanel, ThroughputPanel, TrafficRange } from "./panels/traffic.tsx";
+import { TransfersPanel } from "./panels/transfers.tsx";
 import { AllDeletedPanel, DeletedHerePanel } from "./panels/trash.tsx";
 import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
 import { VerdictPanel } from "./panels/verdict.tsx";
@@ -86,8 +87,10 @@ export const pages: readonly Page[] = [
     path: "files",
     title: "Files",
     icon: "files",
-    panels: [FilePathPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
+    panels: [FilePathPanel, TransfersPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
   },
+  { path: "buckets", title: "Buckets", icon: "buckets", panels: [BucketsPanel] },
+  { path: "volumes", title: "Volumes", icon: "volumes", panels: [VolumesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",
@@ -95,7 +98,7 @@ export const pages: readonly Page[] = [
     icon: "mounts",
     panels: [NewMachinesPanel, LoadPanel, MountsPanel, WaitsPanel, ClientCachesPanel],
   },
-  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel, VolumesPanel, BucketsPanel] },
+  { path: "gateways", title: "Gateways", icon: "gateways", panels: [GatewaysPanel] },
   {
     path: "snapshots",
     title: "Snapshots",
@@ -110,5 +113,6 @@ export const pages: readonly Page[] = [
     panels: [NewMachinesPanel, TenantsPanel, RatesPanel, AccessKeysPanel, LoginsPanel, IssuersPanel],
   },
   { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
-  { path: "events", title: "Events", icon: "events", panels: [NoticesPanel, EventsPanel] },
+  { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
+  { path: "notices", title: "Notices", icon: "notices", panels: [NoticesPanel] },
 ];

@@ -15,5 +15,6 @@ export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
 export { mustNotBeOfCluster } from "./cluster-note.ts";
 export type { AddressReply, IssuersReply, LoginStart, MeReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
+export type { TransferBegun, TransferState } from "./dashboard/contract.ts";
 export { kernelClassOf } from "@cfs/drives";
 export { driveTextReader } from "@cfs/storage";

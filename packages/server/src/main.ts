@@ -101,6 +101,8 @@ export interface RunningServer {
   readonly node: number;
   /** Null when nothing is served over HTTP. */
   readonly httpAddress: Address | null;
+  /** Null without a dashboard. Without certificates it is a link that signs in. */
+  readonly dashboardUrl: () => Promise<string | null>;
   /** Which drives were there when it began to serve. */
   readonly drives: DrivePresence;
   /** Let the first other machines in; null unless the cluster was just made. */
@@ -181,6 +183,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   let onShutdown = (): void => undefined;
   const rpc = await listen(node, parts, { ...options, connectionsMax, routes: http.routes, onShutdown: () => onShutdown() });
   atStop("connections", () => rpc.close());
+  stack.use(http.openTransfers(rpc.address));
   node.start(rpc.address, ownAddress(rpc.address, options.advertise));
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
   stack.defer(watchMembers(node.memberView, options.seeds ?? [], (reason) => onFailed(reason)));
@@ -199,7 +202,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
   const running = { address: rpc.address, httpAddress: http.address, node: number, drives: node.drives, tokens, hasNewTier };
-  return { ...running, ended: ended.promise, close: () => close().then(ended.resolve) };
+  return { ...running, dashboardUrl: http.dashboardUrl, ended: ended.promise, close: () => close().then(ended.resolve) };
 }
 
 async function openIo(

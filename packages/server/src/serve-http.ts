@@ -6,16 +6,22 @@ import { linkHandlers, originOf } from "./dashboard/links.ts";
 import { readPageFiles } from "./dashboard/page-files.ts";
 import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
+import { entranceOf } from "./files/entrance.ts";
 import { withHiddenPaths } from "./http/hidden-paths.ts";
 import { HttpServer } from "./http/http-server.ts";
 import type { Node } from "./node.ts";
 import type { NodeParts } from "./node-parts.ts";
+import { Courier } from "./transfers/courier.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
 
 export interface HttpService {
   /** Null without --http. */
   readonly address: Address | null;
   readonly routes: readonly Route[];
+  /** Null without a dashboard. It signs in only on a server without certificates, which trusts all. */
+  readonly dashboardUrl: () => Promise<string | null>;
+  /** Lets browsers move files through the server's port at this address, until the result ends. */
+  readonly openTransfers: (listen: Address) => AsyncDisposable;
   close(): Promise<void>;
 }
 
@@ -32,11 +38,13 @@ export async function serveHttp(
   const trust = trustNow();
   // A link also grows old while this process is stopped.
   const parts = { clock: machineClock, logger, trust, signIns: new SignIns(machineClock) };
+  const courier = new Courier(clock);
   const listen = (address: Address): Promise<HttpServer> => {
     const trustCalls = trust === null ? undefined : trustHandlers({ trust, mounts: () => node.clients });
     const site = new DashboardSite({
       ...parts,
       calls,
+      courier,
       trustCalls,
       files: readPageFiles(),
       nodeId: drives.nodeId,
@@ -50,6 +58,17 @@ export async function serveHttp(
   const address = server?.address ?? null;
   if (trust !== null && address !== null) trust.logins.settings.origin = originOf(address, advertise, true);
   if (address !== null) node.notices.dashboard = originOf(address, advertise, trust !== null) ?? "";
-  const routes = serveUnary({ clock }, dashboardService, linkHandlers(parts, { http: address, advertise }));
-  return { address, routes, close: async () => server?.close() };
+  const links = linkHandlers(parts, { http: address, advertise });
+  const dashboardUrl = async (): Promise<string | null> => {
+    const origin = address && originOf(address, advertise, trust !== null);
+    if (origin === null || trust !== null) return origin && `${origin}/dashboard/`;
+    const context = { signal: new AbortController().signal, peer: "this node", isForwarded: false, identity: null };
+    return (await links.link({ visitor: null }, context)).url;
+  };
+  const openTransfers = (own: Address): AsyncDisposable => {
+    courier.entrance = () => entranceOf({ trust: trustNow, drives }, own);
+    return { [Symbol.asyncDispose]: () => courier.close() };
+  };
+  const routes = serveUnary({ clock }, dashboardService, links);
+  return { address, routes, dashboardUrl, openTransfers, close: async () => server?.close() };
 }

@@ -9,10 +9,12 @@ const access = {
   managed: { by: ["tenant-admin"], pathOf: (): null => null },
 } as const;
 
-export const fileCalls: CallsAbout<"browse" | "restore"> = {
+export const fileCalls: CallsAbout<"browse" | "restore" | "transfer"> = {
   browseDirectory: { ...access, ...reading, isPolled: true },
   browseVersions: { ...access, ...reading, isPolled: true },
   browseTrash: { ...access, ...reading, isPolled: true },
+  // The server that moves the bytes writes the audit log.
+  transferPlan: { ...access, role: "admin", ...reading },
   restorePlan: { ...access, ...reading },
   restoreStart: {
     ...access,

@@ -48,6 +48,7 @@ export const storeCalls: Omit<CallsAbout<"volume" | "bucket">, "volumeList"> = {
   },
   // The name of a bucket is that of a directory, so no viewer gets it.
   bucketList: { ...access, role: "operator", ...reading },
+  bucketSizes: { ...access, role: "operator", ...reading },
   bucketCreate: {
     ...access,
     role: "operator",

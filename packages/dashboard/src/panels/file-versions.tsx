@@ -10,6 +10,7 @@ import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment } from "../text.ts";
+import { DownloadButton } from "./transfers.tsx";
 
 interface Row {
   readonly source: ComponentChildren;
@@ -38,7 +39,12 @@ function rowsOf({ path, versions, deleted }: BrowseVersionsReply): Row[] {
     source: <a href={placeLink({ path, snapshot })}>{snapshot}</a>,
     timeMs,
     size: sizeText(facts),
-    action: isCurrent ? <Badge tone="plain">as now</Badge> : <RestoreAction request={{ snapshot, path }} path={path} />,
+    action: (
+      <div class="actions">
+        {facts.kind === "file" && <DownloadButton path={path} snapshot={snapshot} />}
+        {isCurrent ? <Badge tone="plain">as now</Badge> : <RestoreAction request={{ snapshot, path }} path={path} />}
+      </div>
+    ),
   }));
   const inTrash = deleted.map(({ id, deletedMs, kind, sizeBytes }) => ({
     source: "The trash",

@@ -1,4 +1,4 @@
-/** One directory or file, now or in a snapshot. No call gives the content of a file. */
+/** One directory or file, now or in a snapshot. */
 import type { BrowseDirectoryReply, BrowsedEntry, IndexUsageReply } from "@cfs/api";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
@@ -17,6 +17,7 @@ import { Empty, LoadedPanel } from "../parts/panel.tsx";
 import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { moment, shown, userName } from "../text.ts";
+import { DownloadButton, UploadButton } from "./transfers.tsx";
 
 const isDirectory = ({ facts }: BrowsedEntry): boolean => facts.kind === "directory";
 
@@ -78,13 +79,18 @@ function useTreeSizes(path: string, isWanted: boolean): ReadonlyMap<string, numb
   return new Map(mayAsk ? data?.directories.map((one) => [one.path, one.sums.sizeBytes]) : []);
 }
 
-function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<string, number>): Column<BrowsedEntry>[] {
+function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<string, number>, mayRead: boolean): Column<BrowsedEntry>[] {
   const pathOf = ({ name }: BrowsedEntry): string => pathIn(directory, name);
   const bytesOf = (row: BrowsedEntry): number => (row.facts.kind === "file" ? row.facts.sizeBytes : (sizes.get(pathOf(row)) ?? 0));
-  const restore: Column<BrowsedEntry> = {
+  const actions: Column<BrowsedEntry> = {
     title: "Action",
     kind: "number",
-    cell: (row) => <RestoreAction request={{ snapshot, path: pathOf(row) }} path={pathOf(row)} />,
+    cell: (row) => (
+      <div class="actions">
+        {row.facts.kind === "file" && <DownloadButton path={pathOf(row)} snapshot={snapshot} />}
+        {snapshot !== "" && <RestoreAction request={{ snapshot, path: pathOf(row) }} path={pathOf(row)} />}
+      </div>
+    ),
   };
   return [
     {
@@ -106,13 +112,14 @@ function columnsOf(directory: string, snapshot: string, sizes: ReadonlyMap<strin
     },
     { title: "Owner", order: "owner", isMinor: true, cell: ({ facts }) => userName(facts.uid) },
     { title: "Modified", order: "-modified", isMinor: true, cell: ({ facts }) => moment(facts.modifiedMs) },
-    ...(snapshot === "" ? [] : [restore]),
+    ...(snapshot === "" && !mayRead ? [] : [actions]),
   ];
 }
 
 function Listing({ path, facts, entries, paging }: BrowseDirectoryReply & { readonly paging: Paging }): JSX.Element {
   const { snapshot } = usePlace();
   const sizes = useTreeSizes(path, snapshot === "" && entries.some(isDirectory));
+  const mayRead = useMay("transferPlan");
   if (facts === null)
     return (
       <Empty title={snapshot === "" ? "Nothing has this path now" : "The snapshot does not have this path"}>
@@ -129,7 +136,7 @@ function Listing({ path, facts, entries, paging }: BrowseDirectoryReply & { read
         <Table
           key={`${path} ${snapshot}`}
           label="Entries"
-          columns={columnsOf(path, snapshot, sizes)}
+          columns={columnsOf(path, snapshot, sizes, mayRead)}
           rows={entries}
           paging={paging}
           empty={null}
@@ -148,6 +155,8 @@ export function FilesPanel(): JSX.Element {
     <div class="file-bar">
       {snapshot !== "" && <a href={placeLink({ path })}>Back to the present</a>}
       {snapshot !== "" && facts !== null && <RestoreAction request={{ snapshot, path }} path={path} />}
+      {facts?.kind === "file" && <DownloadButton path={path} snapshot={snapshot} />}
+      {snapshot === "" && facts?.kind === "directory" && !answer.isPlaceholderData && <UploadButton directory={path} />}
       {snapshot === "" && facts?.kind === "directory" && <SnapshotCreateAction path={path} />}
     </div>
   );

@@ -4,15 +4,12 @@
  * Invariant: each request acts as the owner of the bucket, and passes all interceptors. So a Deny
  * holds, and a stored policy or rule does no more than the owner could.
  */
-import { assert, CfsError, shownText } from "@cfs/core";
-import type { ErrorCode, InodeNumber } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { CachedVfs } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
 import { BucketRoots } from "../gateway/bucket-roots.ts";
-import type { S3Request, S3Response } from "../http/operation.ts";
-import { routes } from "../http/routes.ts";
 import type { OperationName } from "../http/routes.ts";
-import { S3Error } from "../http/s3-error.ts";
 import { s3Service } from "../operations.ts";
 import type { S3Service, ServiceParts } from "../operations.ts";
 import { lifecycleSetting } from "../rules/lifecycle.ts";
@@ -20,6 +17,7 @@ import { noSuchBucket } from "../store/directories.ts";
 import { Store } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
 import { xmlDocument } from "../xml/xml-writer.ts";
+import { asCfsError, callerAs, runDirectly, textBody } from "./direct-request.ts";
 import { expiryRules, mainSettings, publicPolicy } from "./main-settings.ts";
 import type { Expiry, MainSettings } from "./main-settings.ts";
 
@@ -41,46 +39,8 @@ export type BucketChange = { readonly root: string; readonly name: string } & (
 
 type Step = readonly [operation: OperationName, body?: string, headers?: Readonly<Record<string, string>>];
 
-const codes: Readonly<Partial<Record<S3Error["code"], ErrorCode>>> = {
-  AccessDenied: "ACCESS_DENIED",
-  BucketAlreadyExists: "EXISTS",
-  BucketAlreadyOwnedByYou: "EXISTS",
-  BucketNotEmpty: "NOT_EMPTY",
-  NoSuchBucket: "NOT_FOUND",
-  OperationAborted: "BUSY",
-};
-
-async function send(
-  { operations, interceptors }: S3Service,
-  caller: S3Caller,
-  bucket: string,
-  [operation, text = "", headers = {}]: Step,
-): Promise<void> {
-  const handler = operations.find(({ name }) => name === operation);
-  assert(handler !== undefined, "the gateway has this operation");
-  const run = interceptors.reduceRight(
-    (next, interceptor) => (request: S3Request) => interceptor.intercept(request, next),
-    async (request: S3Request): Promise<S3Response> => handler.handle(request),
-  );
-  const bytes = Buffer.from(text);
-  const pour = (): Promise<never> => Promise.reject(new TypeError("only objects are poured"));
-  await run({
-    id: "admin",
-    operation,
-    method: routes[operation].method,
-    bucket,
-    key: "",
-    query: new Map(),
-    headers: new Map(Object.entries(headers)),
-    body: { sizeBytes: bytes.length, algorithm: null, bytes: async () => bytes, pour },
-    caller,
-    isPublic: false,
-    sourceAddress: "127.0.0.1",
-    isSecure: true,
-    responseHeaders: {},
-    isAbandoned: () => false,
-    url: () => `/${bucket}`,
-  });
+function send(service: S3Service, caller: S3Caller, bucket: string, [operation, text = "", headers = {}]: Step): Promise<void> {
+  return runDirectly(service, { operation, caller, bucket, headers: new Map(Object.entries(headers)), body: textBody(text) });
 }
 
 function custom(name: string, what: string): CfsError {
@@ -112,9 +72,7 @@ async function carryOut(service: S3Service, { vfs, top, tenant }: ChangeParts, c
   const roots = new BucketRoots(vfs, change.root);
   const root = await (change.verb === "create" ? roots.below(top) : roots.existing(top));
   if (root === null) throw noSuchBucket(name);
-  const callerOf = ({ uid, gid }: { readonly uid: number; readonly gid: number }): S3Caller => {
-    return { accessKey: "admin", user: { uid, gid, pid: 0, groups: [gid] }, vfs, root, tenant: tenant || null, isReadOnly: false };
-  };
+  const callerOf = (user: { readonly uid: number; readonly gid: number }): S3Caller => callerAs(user, { vfs, root, tenant });
   if (change.verb === "create")
     return send(service, callerOf(change), name, [
       "CreateBucket",
@@ -132,10 +90,7 @@ export async function changeBucket(parts: ChangeParts, change: BucketChange): Pr
   try {
     await carryOut(service, parts, change);
   } catch (cause) {
-    if (!(cause instanceof S3Error)) throw cause;
-    throw new CfsError(codes[cause.code] ?? (cause.status < 500 ? "INVALID" : "IO"), shownText(`bucket ${change.name}: ${cause.message}`), {
-      cause,
-    });
+    throw asCfsError(cause, `bucket ${change.name}: `);
   } finally {
     await service.close();
   }

@@ -134,6 +134,12 @@ export class StagedFile {
     return count;
   }
 
+  /** Ends the writing of a file that is no object. After this it may get a name. */
+  async sync(): Promise<void> {
+    await this.#writeBatch();
+    await this.#bucket.vfs.sync(this.handle, false);
+  }
+
   /** Ends the writing, and stores the description. After this the file may get a name. */
   async seal(description: Description, versionId: string | null = null): Promise<StoredObject> {
     const { vfs } = this.#bucket;

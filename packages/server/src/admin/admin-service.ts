@@ -80,7 +80,19 @@ export interface AdminParts
 }
 
 /** service.ts adds the calls whose names begin so. */
-type OtherTopic = "browse" | "bucket" | "disk" | "maintenance" | "notice" | "preview" | "restore" | "site" | "time" | "upgrade" | "volume";
+type OtherTopic =
+  | "browse"
+  | "bucket"
+  | "disk"
+  | "maintenance"
+  | "notice"
+  | "preview"
+  | "restore"
+  | "site"
+  | "time"
+  | "transfer"
+  | "upgrade"
+  | "volume";
 
 export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${OtherTopic}${string}`> {
   return withSharedPolls(exactHandlers(parts), parts);

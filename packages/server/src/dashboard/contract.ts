@@ -45,6 +45,20 @@ export interface IssuersReply {
   readonly issuers: readonly IssuerInfo[];
 }
 
+/** The answer to upload-begin and download-begin. */
+export interface TransferBegun {
+  /** A secret. The link of a download is `download/ID`. */
+  readonly id: string;
+  readonly sizeBytes: number;
+}
+
+/** The answer to transfer-state and transfer-stop. A transfer that has failed gives its error. */
+export interface TransferState {
+  readonly doneBytes: number;
+  /** An upload is durable, or a download has sent all its bytes. */
+  readonly isOver: boolean;
+}
+
 /** The body of each answer whose status is not 200. With 401, the browser is not signed in. */
 export interface Refusal {
   readonly code: string;

@@ -12,6 +12,7 @@ import type { PeerIdentity } from "@cfs/trust";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HttpServer } from "../http/http-server.ts";
+import { transferCalls } from "../transfers/transfer-routes.ts";
 import { browserCalls, jsonCall, requestBytesMax } from "./json-call.ts";
 import { linkHandlers, originOf } from "./links.ts";
 import type { LinkParts } from "./links.ts";
@@ -38,7 +39,15 @@ async function serve({ hasTrust = true } = {}) {
       metrics: { contentType: "text/plain", text: async () => "figures" },
       health: () => ({ level: "ok", warnings: [], fatal: null }) as never,
       logger: silentLogger,
-      site: new DashboardSite({ ...parts, calls, trustCalls: calls as never, files, nodeId: "1".repeat(32), address: () => "127.0.0.1:1" }),
+      site: new DashboardSite({
+        ...parts,
+        calls,
+        trustCalls: calls as never,
+        courier: calls as never,
+        files,
+        nodeId: "1".repeat(32),
+        address: () => "127.0.0.1:1",
+      }),
       certificate: hasTrust ? () => secrets : undefined,
     },
     { host: "127.0.0.1", port: 0 },
@@ -67,7 +76,8 @@ async function serve({ hasTrust = true } = {}) {
 
 test("without a sign-in, only the page, the address, health and metrics are served", async () => {
   const { ask, status, handler } = await serve();
-  for (const name of [...browserCalls, "spare-links", "issuers", "sign-out"]) expect(await status({}, name), name).toBe(401);
+  for (const name of [...browserCalls, "spare-links", "issuers", "sign-out", ...transferCalls, "upload-piece"])
+    expect(await status({}, name), name).toBe(401);
   expect(handler).not.toHaveBeenCalled();
   const page = await ask("/dashboard/servers");
   expect(page).toMatchObject({ status: 200, text: "page", headers: { "referrer-policy": "no-referrer" } });

@@ -3,12 +3,15 @@
  *
  * Invariants: only the files, the address of this server and the ways in are open. Without TLS,
  * the peer and the Host header must be loopback, so a name that somebody has pointed at 127.0.0.1
- * gets nothing. Calls are POST requests from the page's own origin.
+ * gets nothing. Calls are POST requests from the page's own origin. Only a download is a GET, whose
+ * address such a call has given out.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { AdminService } from "@cfs/api";
+import type { AdminService, TransferPlanReply } from "@cfs/api";
 import { CfsError, formatAddress, withoutCallNames } from "@cfs/core";
 import type { CallContext, Handlers } from "@cfs/rpc";
+import { transferCalls, TransferRoutes } from "../transfers/transfer-routes.ts";
+import type { TransferParts } from "../transfers/transfer-routes.ts";
 import { identityOfLogin } from "../trust/login/login-standing.ts";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { AddressReply, LoginStart, Refusal, SignInReply } from "./contract.ts";
@@ -23,7 +26,7 @@ import { sendJson } from "./send-json.ts";
 import { signInMs } from "./sign-ins.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 
-export interface SiteParts extends LinkParts {
+export interface SiteParts extends LinkParts, TransferParts {
   readonly calls: Handlers<AdminService>;
   readonly trustCalls?: JsonCallParts["trustCalls"];
   readonly files: ReadonlyMap<string, PageFile>;
@@ -42,6 +45,7 @@ interface Visit {
 
 const base = "/dashboard/";
 const api = `${base}api/`;
+const downloads = `${api}download/`;
 /** Longer than the time limit of a query. */
 const callTimeoutMs = 120_000;
 const guardHeaders: Readonly<Record<string, string>> = {
@@ -67,9 +71,11 @@ const statusByCode: Readonly<Record<string, number>> = {
 
 export class DashboardSite {
   readonly #parts: SiteParts;
+  readonly #transfers: TransferRoutes;
 
   constructor(parts: SiteParts) {
     this.#parts = parts;
+    this.#transfers = new TransferRoutes(parts);
   }
 
   owns(path: string): boolean {
@@ -88,8 +94,10 @@ export class DashboardSite {
     if (!path.startsWith(base)) return void response.writeHead(302, { location: base }).end();
     const visit = { request, response, isSecure, peer: formatAddress({ host: remoteAddress, port: remotePort }) };
     if (!path.startsWith(api)) return this.#sendFile(visit, path.slice(base.length));
-    if (request.method !== "POST") return void response.writeHead(405, { allow: "POST" }).end();
+    const allow = path.startsWith(downloads) ? "GET" : "POST";
+    if (request.method !== allow) return void response.writeHead(405, { allow }).end();
     try {
+      if (allow === "GET") return this.#transfers.send(path.slice(downloads.length), this.#secretsOf(visit).cookie, response);
       if (request.headers.origin !== `${isSecure ? "https" : "http"}://${host}`)
         throw new CfsError("NOT_PERMITTED", "this request does not come from the dashboard's own page");
       sendJson(response, 200, await this.#call(visit, path.slice(api.length)));
@@ -120,6 +128,7 @@ export class DashboardSite {
     if (name === "sign-in") return this.#signIn(visit, (await readJson(visit.request))["secret"]);
     const secrets = this.#secretsOf(visit);
     const visitor = this.#admitted(signIns.visitorOf(secrets), "this browser is not signed in");
+    if (name === "upload-piece") return this.#transfers.receive(visit.request, secrets.cookie);
     const json = await readJson(visit.request);
     if (name === "sign-out") {
       signIns.end(secrets);
@@ -136,7 +145,15 @@ export class DashboardSite {
     const context: CallContext = { signal: gone.signal, peer: visit.peer, isForwarded: false, identity: visitor.identity };
     try {
       if (name === "spare-links") return await spareLinks(this.#parts, visitor, (await calls.nodeList({}, context)).nodes);
-      return await jsonCall(this.#parts, name, json, context);
+      if (!transferCalls.includes(name)) return await jsonCall(this.#parts, name, json, context);
+      return await this.#transfers.call(name, json, {
+        visitor,
+        cookie: secrets.cookie,
+        peer: visit.peer,
+        address: (visit.request.socket.remoteAddress ?? "").replace(/^::ffff:(?=\d+\.)/, ""),
+        lostAccess: this.#watchOf(secrets),
+        plan: (request) => jsonCall(this.#parts, "transferPlan", request, context) as Promise<TransferPlanReply>,
+      });
     } catch (reason) {
       // Another server has rejected this one. The page must not take that for its own sign-out.
       const error = CfsError.from(reason);
@@ -144,6 +161,13 @@ export class DashboardSite {
     } finally {
       cancel();
     }
+  }
+
+  #watchOf(secrets: SignInSecrets): () => CfsError | null {
+    return () => {
+      const visitor = this.#parts.signIns.visitorOf(secrets);
+      return visitor === null ? new CfsError("KEY_REJECTED", "the sign-in has ended") : lostAccess(this.#parts, visitor);
+    };
   }
 
   get #address(): AddressReply {

@@ -15,6 +15,7 @@ import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
 import type { Policies } from "../policies/policies.ts";
 import type { SiteHostParts } from "../sites/site-host.ts";
+import { entranceOf } from "./entrance.ts";
 import { JobBook } from "./job-book.ts";
 import type { JobPorts, StoredJob } from "./job-book.ts";
 import { isWithin, parsePath, spelled } from "./reach.ts";
@@ -163,9 +164,7 @@ export class RestoreHost {
 
   /** How a child process connects to this server. */
   get entrance(): Entrance {
-    const secrets = this.#parts.trust()?.cluster.secrets ?? null;
-    const credentials = secrets && { key: secrets.key, certificate: secrets.certificate, authorities: secrets.authorities };
-    return { clusterId: this.#parts.drives.clusterId, listen: this.#listen(), credentials };
+    return entranceOf(this.#parts, this.#listen());
   }
 
   async #inEpoch<Result>(work: (epoch: Epoch) => Promise<Result>): Promise<Result> {

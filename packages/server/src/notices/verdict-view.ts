@@ -26,7 +26,7 @@ function findingsOf({ level, head, consequences }: Problem): Finding[] {
   const { code, subject, text, advice, command, manual } = head;
   const lines = consequences.map(lineOf);
   const isDrive = command.startsWith("cfs admin drive replace ");
-  const page = isDrive ? `servers?drive=${encodeURIComponent(subject)}` : code === failingCode ? "events" : "";
+  const page = isDrive ? `servers?drive=${encodeURIComponent(subject)}` : code === failingCode ? "notices" : "";
   const relations = { covers: consequences.map(keyOf), isPassing: passing.includes(code), follows: aftermath.includes(code) ? losses : [] };
   return [
     { code, subject, level, text, consequences: lines, advice, command, manual, page, isUrgent: code === "worker-stuck", ...relations },

@@ -40,7 +40,7 @@ const rules: ListRules<Found> = {
   orders: { name: ({ name }) => name, tenant: ({ owner }) => owner.name },
 };
 
-const namesOfRoot = (root: string): Name[] => namesOf(Buffer.from(root).toString("latin1"));
+export const namesOfRoot = (root: string): Name[] => namesOf(Buffer.from(root).toString("latin1"));
 const plainRoot = (root: string): string => `/${namesOf(root).join("/")}`;
 const isStep = (name: string): boolean => !/^\.(?:\.|snapshots)?$|\0/.test(name) && name.length <= nameBytesMax;
 
@@ -53,6 +53,11 @@ function servedRoots(fronts: readonly FrontEnd[], ownerId: string): string[] {
   return roots.size === 0 ? [defaultRoot] : [...roots].toSorted().slice(0, rootsMax);
 }
 
+/** The directories that hold the buckets of one owner, as names below its top. */
+export function bucketRootsOf(fronts: readonly FrontEnd[], ownerId: string): Name[][] {
+  return [defaultRoot, ...servedRoots(fronts, ownerId)].map(namesOfRoot);
+}
+
 /** Only such a directory holds buckets. In any other, a change would harm ordinary files. */
 export function chosenRoot(fronts: readonly FrontEnd[], { id }: Owner, wanted: string): string {
   const served = servedRoots(fronts, id);
@@ -63,7 +68,7 @@ export function chosenRoot(fronts: readonly FrontEnd[], { id }: Owner, wanted: s
   });
 }
 
-async function directoryOf(views: Port<"views">, owner: Owner, root: string): Promise<InodeNumber | null> {
+export async function directoryOf(views: Port<"views">, owner: Owner, root: string): Promise<InodeNumber | null> {
   let ino = owner.root;
   for (const name of namesOfRoot(root)) {
     const dirent = await views.dirent(live, ino, name);

@@ -1,4 +1,5 @@
 /** The admin calls about volumes and buckets, on the coordinator. */
+import type { Catalog } from "@cfs/catalog";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, shownText } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -7,26 +8,33 @@ import type { Ports } from "@cfs/engine";
 import type { BucketChange } from "@cfs/s3/admin";
 import { callingTenant } from "@cfs/trust";
 import type { Caller } from "@cfs/trust";
+import { weakestEncryption } from "../admin/encryption-calls.ts";
+import type { EncryptionParts } from "../admin/encryption-calls.ts";
+import type { ReachPorts } from "../files/reach.ts";
 import { frontEndsOf } from "../fleet/front-ends.ts";
 import type { FrontEnd } from "../fleet/front-ends.ts";
 import { ownerNamed, ownersFor } from "../fleet/owners.ts";
 import { hasVolume, volumeList, volumePage } from "../fleet/volume-list.ts";
 import type { LongLists } from "../lists/long-lists.ts";
+import { planTransfer } from "../transfers/transfer-plan.ts";
 import { bucketList, chosenRoot } from "./bucket-list.ts";
 import type { BucketSources } from "./bucket-list.ts";
+import { bucketSizes } from "./bucket-sizes.ts";
 import type { VolumeOrder } from "./changer-protocol.ts";
 import type { Changers } from "./changers.ts";
 
-export interface StoreParts {
-  readonly engine: Ports<"shards" | "sessions" | "views">;
+export interface StoreParts extends Pick<EncryptionParts, "drives" | "reports"> {
+  readonly engine: ReachPorts & Ports<"sessions">;
+  readonly catalog: Catalog;
   readonly lists: LongLists;
   readonly changers: Changers;
   readonly clock: Clock;
 }
 
-type StoreCalls = Pick<ServingCalls, Extract<keyof ServingCalls, `${"volume" | "bucket"}${string}`>>;
+type StoreCalls = Pick<ServingCalls, Extract<keyof ServingCalls, `${"volume" | "bucket" | "transfer"}${string}`>>;
 
-export function storeCalls({ engine, lists, changers, clock }: StoreParts): StoreCalls {
+export function storeCalls(parts: StoreParts): StoreCalls {
+  const { engine, catalog, lists, changers, clock } = parts;
   const { views } = engine;
   const fronts = (): FrontEnd[] => frontEndsOf(engine.sessions.sessions, engine.sessions.watched, clock.monotonicMs());
   const sources = (caller: Caller): BucketSources => ({
@@ -60,6 +68,14 @@ export function storeCalls({ engine, lists, changers, clock }: StoreParts): Stor
     volumeDelete: ({ tenant, ...order }, caller) => onVolume(caller, tenant, { ...order, verb: "delete" }),
     volumeRollback: ({ tenant, ...order }, caller) => onVolume(caller, tenant, { ...order, verb: "rollback" }),
     bucketList: async ({ page }, caller) => bucketList(sources(caller), page ?? firstPage),
+    bucketSizes: async (request, caller) => {
+      const owner = ownerNamed(engine, caller, request.tenant);
+      return bucketSizes({ views, catalog, owner }, { ...request, root: chosenRoot(fronts(), owner, request.root) }, caller);
+    },
+    transferPlan: async (request, caller) => ({
+      ...(await planTransfer(engine, fronts(), request, caller)),
+      encryption: weakestEncryption(parts),
+    }),
     bucketCreate: ({ tenant, ...change }, caller) => onBucket(caller, tenant, { ...change, verb: "create" }),
     bucketSet: ({ tenant, ...change }, caller) => onBucket(caller, tenant, { ...change, verb: "set" }),
     bucketDelete: ({ tenant, ...change }, caller) => onBucket(caller, tenant, { ...change, verb: "delete" }),

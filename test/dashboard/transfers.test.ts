@@ -1,0 +1,171 @@
+/** Needs root, FUSE and Chromium. Uploads and downloads, on a real server with certificates. */
+import { randomBytes } from "node:crypto";
+import { chmod, chown, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Page, Route } from "playwright-core";
+import { expect, test } from "vitest";
+import { expectText, openTab } from "../insight/browser.ts";
+import { whySkipped } from "../settings.ts";
+import { holderOf, inspect, withDesk } from "./desk.ts";
+import type { Desk } from "./desk.ts";
+import { TransferPanel } from "./transfer-panel.ts";
+
+const large = randomBytes((9 << 20) + 17);
+const script = "<script>alert(localStorage.getItem('cfs-proof'))</script>";
+const odd = 'é "50%" \\x41.html';
+
+/** Holds each piece of an upload but its first, until the result is called. */
+async function holdPieces(page: Page): Promise<{ readonly whenHeld: Promise<void>; readonly release: () => Promise<void> }> {
+  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  await page.route("**/api/upload-piece", async (route: Route) => {
+    if (route.request().headers()["x-cfs-offset"] !== "0") await (held.resolve(), released.promise);
+    await route.continue();
+  });
+  return { whenHeld: held.promise, release: () => (released.resolve(), page.unrouteAll({ behavior: "wait" })) };
+}
+
+/** A call that the page offers no button for. The result is its answer, as text. */
+function ask(page: Page, name: string, request: object): Promise<string> {
+  const send = async ([call, body]: readonly [string, string]): Promise<string> => {
+    const headers = { "content-type": "application/json", "x-cfs-proof": localStorage.getItem("cfs-proof") ?? "" };
+    return (await fetch(`/dashboard/api/${call}`, { method: "POST", headers, body, referrerPolicy: "strict-origin" })).text();
+  };
+  return page.evaluate(send, [name, JSON.stringify(request)] as const);
+}
+
+async function moveBothWays({ page, cfs }: Desk, data: string): Promise<void> {
+  const panel = new TransferPanel(page);
+  await panel.goTo("/data");
+  await panel.choose({ large, empty: "", [odd]: script });
+  await panel.says("3 files: 3 done");
+  await expectText(page, "Present files", /large\s+9.00 MiB/);
+  await inspect(page, "uploads");
+  await panel.press("Clear the list");
+  expect((await readdir(data)).toSorted()).toEqual(["empty", "large", odd]);
+  expect(large.equals(await readFile(join(data, "large")))).toBe(true);
+  expect(await stat(join(data, "large"))).toMatchObject({ uid: 1000, gid: 100 });
+  expect(large.equals((await panel.download("/data/large")).bytes)).toBe(true);
+  expect((await panel.download("/data/empty")).bytes).toHaveLength(0);
+
+  await cfs("admin snapshot create /data --name monday");
+  await chmod(join(data, "large"), 0o600);
+  await panel.choose({ large: "short" });
+  await panel.says("A file with this name exists");
+  await panel.press("Replace large");
+  await panel.finish();
+  expect([await readFile(join(data, "large"), "utf8"), (await stat(join(data, "large"))).mode & 0o777]).toEqual(["short", 0o600]);
+  await panel.goTo("/data", "monday");
+  expect(large.equals((await panel.download("/data/large from monday")).bytes)).toBe(true);
+}
+
+async function neverRunPages({ page }: Desk, data: string): Promise<void> {
+  await writeFile(join(data, "page.html"), script);
+  const { id } = JSON.parse(await ask(page, "download-begin", { path: "/data/page.html" })) as { id: string };
+  const url = new URL(`/dashboard/api/download/${id}`, page.url()).href;
+  expect((await fetch(url)).status).toBe(404);
+  // Somebody opens the link in a tab.
+  const tab = await page.context().newPage();
+  const [download, response] = await Promise.all([
+    tab.waitForEvent("download"),
+    tab.waitForEvent("response"),
+    expect(tab.goto(url)).rejects.toThrow("Download is starting"),
+  ]);
+  expect([download.suggestedFilename(), await readFile(await download.path(), "utf8")]).toEqual(["page.html", script]);
+  expect(response.headers()).toMatchObject({
+    "content-type": "application/octet-stream",
+    "x-content-type-options": "nosniff",
+    "content-security-policy": expect.stringMatching(/^sandbox;/),
+  });
+  expect((await tab.goto(url))?.status()).toBe(404);
+  await tab.close();
+}
+
+async function storeWholeOrNothing({ page, cfs }: Desk, data: string): Promise<void> {
+  const panel = new TransferPanel(page);
+  await panel.goTo("/data");
+  const before = await readdir(data);
+  let pieces = await holdPieces(page);
+  await panel.choose({ half: large });
+  await pieces.whenHeld;
+  await panel.says(/ of 9.00 MiB/);
+  await inspect(page, "upload-runs");
+  expect(await readdir(data)).toEqual(before);
+  await panel.press("Stop half");
+  await pieces.release();
+  await panel.finish("Nothing is stored");
+  expect(await readdir(data)).toEqual(before);
+
+  pieces = await holdPieces(page);
+  await panel.choose({ race: large });
+  await pieces.whenHeld;
+  await writeFile(join(data, "race"), "from a mount", { flush: true });
+  await pieces.release();
+  await panel.finish("has changed this name during the upload");
+
+  await cfs("admin retention hold /data/race");
+  await panel.choose({ race: "new" });
+  await panel.press("Replace race");
+  await panel.finish("is locked");
+  expect(await readFile(join(data, "race"), "utf8")).toBe("from a mount");
+
+  await cfs("policy set /data quota.bytes=1M");
+  await panel.choose({ over: large });
+  await panel.finish("A quota has no space");
+  expect((await readdir(data)).toSorted()).toEqual([...before, "race"].toSorted());
+
+  // The server has the piece, but its answer is lost.
+  await panel.goTo("/");
+  await page.route("**/api/upload-piece", (route) => route.fetch().then(() => route.abort()), { times: 2 });
+  await panel.choose({ again: large });
+  await panel.finish();
+  expect(large.equals(await readFile(join(data, "../again")))).toBe(true);
+}
+
+async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
+  await mkdir(join(mount, "a"));
+  await desk.cfs("admin tenant create a --path /a");
+  await symlink("../data", join(mount, "a/link"));
+  const upload = { directory: "/data", name: "new", sizeBytes: 0 };
+  const operator = await openTab(desk.browser, await (await holderOf(desk, "operator")).link());
+  await operator.page.getByRole("link", { name: "Files", exact: true }).click();
+  await expectText(operator.page, "Present files", "again");
+  expect(await operator.page.getByRole("button", { name: /^(Upload|Download)/ }).count()).toBe(0);
+  expect(await ask(operator.page, "upload-begin", upload)).toContain("the role admin");
+  expect(await ask(operator.page, "download-begin", { path: "/again" })).toContain("the role admin");
+  await operator.page.close();
+
+  const { page, troubles } = await openTab(desk.browser, await (await holderOf(desk, "tenant-admin:a")).link());
+  await page.getByRole("link", { name: "Files", exact: true }).click();
+  const panel = new TransferPanel(page);
+  await panel.choose({ own: "of the tenant" });
+  await panel.finish();
+  expect(String((await panel.download("/a/own")).bytes)).toBe("of the tenant");
+  for (const directory of ["/data", "/a/../data", "/a/link"]) {
+    expect(await ask(page, "upload-begin", { ...upload, directory }), directory).toContain('"code"');
+    expect(await ask(page, "download-begin", { path: `${directory}/race` }), directory).toContain('"code"');
+  }
+  expect(await ask(page, "download-begin", { path: "/data/large", snapshot: "monday" })).toContain('"code"');
+  for (const wrong of [{ name: ".." }, { name: "a/b" }, { name: "n".repeat(256) }, { name: ".snapshots" }, { name: 7 }, { sizeBytes: -1 }])
+    expect(await ask(page, "upload-begin", { ...upload, directory: "/a", ...wrong }), JSON.stringify(wrong)).toMatch(
+      /INVALID|NOT_PERMITTED|TOO_LONG/,
+    );
+  expect([(await readdir(join(mount, "a"))).toSorted(), troubles]).toEqual([["link", "own"], []]);
+}
+
+test.skipIf(whySkipped("the dashboard") !== null)("files go up and down in a browser", { timeout: 600_000 }, () =>
+  withDesk(async (desk) => {
+    const { path } = await desk.cluster.mount("mount", desk.first);
+    const data = join(path, "data");
+    await mkdir(data);
+    await chown(data, 1000, 100);
+    await desk.page.getByRole("navigation", { name: "Pages" }).waitFor();
+    await moveBothWays(desk, data);
+    await neverRunPages(desk, data);
+    await storeWholeOrNothing(desk, data);
+    await keepRolesApart(desk, path);
+    const audit = await desk.paste(`cfs admin audit --server ${desk.first.address}`);
+    for (const line of [/upload file.*\/data\/large.*ok/, /download file.*monday.*ok/, /upload file.*\/data\/over.*QUOTA/])
+      expect(audit).toMatch(line);
+    expect(desk.troubles).toEqual([]);
+  }),
+);
