@@ -1,7 +1,7 @@
 /** `cfs server start --s3 ADDRESS`, as real processes. */
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, rename, writeFile } from "node:fs/promises";
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { createServer } from "node:net";
@@ -12,6 +12,7 @@ import { expect, test } from "vitest";
 import { patiently } from "../nfs/site.ts";
 import type { Service } from "../nfs/site.ts";
 import { firstKey, get, HostedSite, put } from "./hosted-site.ts";
+import { send } from "./site.ts";
 
 function gatewayPids({ log }: Service): number[] {
   return Array.from(log.matchAll(/the S3 gateway serves.*"pid":(\d+)/g), ([, pid]) => Number(pid));
@@ -55,6 +56,33 @@ test("the gateway comes back after a kill, ends with its server, and takes its k
   expect([answer.resume().statusCode, await stopped]).toEqual([200, 0]);
   expect(server.log.match(/gateway is down/g)).toHaveLength(1);
   expect(server.log + server.output).not.toMatch(/first\+secret|second-secret/);
+});
+
+test("the command makes its folder once, and the S3 port says whether the cluster answers", async () => {
+  await using site = new HostedSite();
+  const [data, port, listen] = [join(site.base, "new/d1"), await freePort(), await freePort()];
+  const words = ["server", "start", "--data", data, "--listen", `127.0.0.1:${listen}`, "--shards", "1", "--no-index", "--s3", `${port}`];
+  const server = await site.start([...words, "--json"], port);
+  expect(JSON.parse(server.output)).toMatchObject({ dashboard: expect.stringMatching(/^http:..127.0.0.1:\d+.dashboard.#./) });
+  const paths = ["/healthz", "/minio/health/ready", "/minio/health/cluster", "/minio/health/live"];
+  const health = (): Promise<number[]> => Promise.all(paths.map(async (path) => (await send(server, null, { path })).status));
+  expect([await health(), (await send(server, null, { path: "/minio/health/other" })).status]).toEqual([[200, 200, 200, 200], 404]);
+  // A bucket keeps such a name.
+  await send(server, firstKey, { method: "PUT", path: "/minio" });
+  await send(server, firstKey, { method: "PUT", path: "/minio/health/live", body: "mine" });
+  expect((await send(server, firstKey, { path: "/minio/health/live" })).text).toBe("mine");
+  process.kill(server.pid, "SIGSTOP");
+  try {
+    await expect.poll(health, patiently).toEqual([503, 503, 503, 200]);
+  } finally {
+    process.kill(server.pid, "SIGCONT");
+  }
+  await expect.poll(health, patiently).toEqual([200, 200, 200, 200]);
+  await server.stop();
+
+  await rename(join(site.base, "new"), join(site.base, "away"));
+  await expect(site.cfs(...words)).rejects.toThrow(/a server has had its data there[^]*mount the disk/);
+  expect(await readdir(site.base)).not.toContain("new");
 });
 
 test("a port in use or a wrong certificate fails before the drives are touched", async () => {

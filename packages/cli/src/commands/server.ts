@@ -53,7 +53,8 @@ import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { withTransportFlags } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
-import { checkHosted, HostedGateway } from "../s3/hosted-gateway.ts";
+import { machineOf, makeDataFolders, noteDataFolders } from "../s3/data-folders.ts";
+import { checkHosted, consoleAddress, HostedGateway } from "../s3/hosted-gateway.ts";
 import { type HostedOptions, hostedOptions, parseHostedListen } from "../s3/hosted-options.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
@@ -250,6 +251,17 @@ interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
   readonly onRunning?: (node: number) => void;
 }
 
+function printHosted(ui: Ui, { url, keyCount }: HostedGateway, dashboard: string | null, { host, port }: Address): void {
+  ui.print(keyCount === null ? `S3 will be at ${url}; its gateway does not run yet` : `S3 is at ${url}, and its health at ${url}/healthz`);
+  if (dashboard !== null) {
+    const own = formatAddress({ host: ["0.0.0.0", "::"].includes(host) ? listenDefault.host : host, port });
+    const command = `cfs admin dashboard${own === formatAddress(listenDefault) ? "" : ` --server ${own}`}`;
+    ui.print(`the dashboard (console) is at ${dashboard}`);
+    ui.print(dashboard.includes("#") ? `this link signs in once, within 15 minutes; for another: ${command}` : `to sign in: ${command}`);
+  }
+  if (keyCount === 0) ui.note("S3 clients need a key: set CFS_S3_ACCESS_KEY and CFS_S3_SECRET_KEY, or see: cfs admin key create --help");
+}
+
 export async function runServerStart(
   options: ServerOptions,
   ui: Ui,
@@ -258,7 +270,6 @@ export async function runServerStart(
   mustBeOutsideCfs(options.data);
   mustBeFinished(options.data);
   sizeThreadPool();
-  if (hosted !== null) await checkHosted(hosted, options);
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");
   const log = new StartLog((line) => ui.stderr.write(line));
@@ -277,6 +288,7 @@ export async function runServerStart(
   flushCompileCache();
   await using gateway = hosted && new HostedGateway(hosted, { ...options, listen: server.address }, (line) => ui.stderr.write(line));
   if (gateway !== null) await Promise.race([gateway.whenTried(ui.signal), Promise.allSettled([server.ended])]);
+  const dashboard = gateway && (await server.dashboardUrl());
   const address = formatAddress(server.address);
   const http = server.httpAddress === null ? null : formatAddress(server.httpAddress);
   const { count: driveCount, missing: missingDrives } = server.drives;
@@ -289,17 +301,14 @@ export async function runServerStart(
     data: options.data,
     driveCount,
     missingDrives,
-    ...(gateway && { s3: gateway.url }),
+    ...(gateway && { s3: gateway.url, dashboard }),
   };
   ui.result({ ...shown, ...tokens, ...(server.hasNewTier ? { keyFile } : {}) }, () => {
     const missing = missingDrives.length === 0 ? "" : `, ${missingDrives.length} missing (${missingDrives.join(", ")})`;
     const metrics = http === null ? "" : `; metrics on http://${http}/metrics`;
     const what = node === 1 ? "cfs serves" : `node ${node} of a cluster runs`;
     ui.print(`${what} on ${address} with ${driveCount} drive${driveCount === 1 ? "" : "s"}${missing}${metrics}`);
-    if (gateway !== null)
-      ui.print(gateway.keyCount === null ? `S3 will be at ${gateway.url}; its gateway does not run yet` : `S3 is at ${gateway.url}`);
-    if (gateway?.keyCount === 0)
-      ui.note("S3 clients need a key: set CFS_S3_ACCESS_KEY and CFS_S3_SECRET_KEY, or see: cfs admin key create --help");
+    if (gateway !== null) printHosted(ui, gateway, dashboard, server.address);
     if (server.hasNewTier) ui.printLines(keyAdvice(keyFile));
     if (tokens === null) return;
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
@@ -407,17 +416,39 @@ function hostedOf(flags: FlagsWithS3, file: ServerFile): HostedOptions | null {
   );
 }
 
+/** Folders are made only for `--data`, because a service with a file must wait for its disks. */
+async function prepareHosted(
+  asked: ServerOptions,
+  hosted: HostedOptions,
+  flags: ServerStartFlags,
+  ui: Ui,
+): Promise<[ServerOptions, StartExtras]> {
+  const [machine, { data }] = [machineOf(asked.home), asked];
+  mustBeOutsideCfs(data);
+  await checkHosted(hosted, asked);
+  if (flags.data !== undefined) for (const path of makeDataFolders(machine, data)) ui.note(`made the folder ${path}`);
+  const onRunning = (): void => {
+    const problem = noteDataFolders(machine, data);
+    if (problem !== null) ui.note(`cfs cannot note which folders it uses, so a start without their disk may make new ones: ${problem}`);
+  };
+  return [
+    { ...asked, http: asked.http ?? (await consoleAddress(hosted, asked)) },
+    { hosted, onRunning },
+  ];
+}
+
 async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Promise<void> {
   const { s3, ...flags } = given;
   const url = s3?.findLast((one) => typeof one === "string");
   if (url === undefined && (flags.s3Endpoint ?? flags.keyFile) !== undefined)
     throw new UsageError("--s3-endpoint and --key-file need --s3 s3://BUCKET/PREFIX");
   const file = await fileOf(flags);
-  const [options, hosted] = [await serverOptions(flags, kind, file), flags.thenStop === true ? null : hostedOf(given, file)];
-  if (url === undefined) return runServerStart(options, ui, { ...flags, hosted });
+  const [asked, hosted] = [await serverOptions(flags, kind, file), flags.thenStop === true ? null : hostedOf(given, file)];
+  const [options, extras] = hosted === null ? [asked, flags] : await prepareHosted(asked, hosted, flags, ui);
+  if (url === undefined) return runServerStart(options, ui, extras);
   const keyFile = keyFileOf(url, flags);
   const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile) };
-  return runServerStart({ ...options, tier }, ui, { ...flags, keyFile, hosted });
+  return runServerStart({ ...options, tier }, ui, { ...extras, keyFile });
 }
 
 function initCommand(ui: Ui): Command {
@@ -463,7 +494,7 @@ function startCommand(ui: Ui): Command {
       ["cfs server start --data /srv/d1 --data /srv/d2", "two drives; for mounts from other machines see: cfs server init --help"],
       ["cfs server start --data /srv/d1 --drive-key-file /etc/cfs/drive.key", "encrypted; this prints a key: openssl rand -hex 32"],
       ["cfs server start --data /srv/d1 --seed 10.0.5.1:9400", "all servers have new addresses, and this is one of them"],
-      ["cfs server start --data /srv/d1 --s3 127.0.0.1:9000", "also serves the S3 API"],
+      ["cfs server start --data /srv/d1 --s3 127.0.0.1:9000", "also serves the S3 API and the dashboard, and makes a new folder"],
       ["cfs server start --config /etc/cfs.yaml", "options from a file; the command line overrides them"],
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],

@@ -37,6 +37,7 @@ const firstStartMs = 60_000;
 const pauseMsMin = 250;
 /** A run that has lasted so long starts the pauses anew. */
 const pauseMsMax = 30_000;
+const consolePort = 9401;
 const anyHosts = ["0.0.0.0", "::"];
 
 const program: ChildProgram = {
@@ -71,6 +72,15 @@ export async function checkHosted({ listen, metrics, tls }: HostedOptions, serve
   if (tls !== null) readTlsFiles(tls);
   await mustBeFree(listen, "--s3", [server.listen, server.http, metrics]);
   if (metrics !== null) await mustBeFree(metrics, "--s3-http", [server.listen, server.http]);
+}
+
+/** For a server without --http: the usual port if that is free, and otherwise any. */
+export async function consoleAddress({ listen, metrics }: HostedOptions, server: Pick<ServerOptions, "listen">): Promise<Address> {
+  const usual = { host: "127.0.0.1", port: consolePort };
+  return mustBeFree(usual, "--http", [listen, metrics, server.listen]).then(
+    () => usual,
+    () => ({ ...usual, port: 0 }),
+  );
 }
 
 export class HostedGateway {

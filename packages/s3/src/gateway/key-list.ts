@@ -79,6 +79,11 @@ export class KeyList implements Drives, NamedKeys {
     return this.#parts.clock.monotonicMs() - this.#confirmedMs;
   }
 
+  /** The cluster has answered so lately that keys count. */
+  get isConfirmed(): boolean {
+    return this.ageMs <= validMs;
+  }
+
   get tenants(): ReadonlyMap<string, GatewayTenant> {
     return this.#tenants;
   }

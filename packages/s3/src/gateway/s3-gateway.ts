@@ -86,8 +86,9 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
     opened.close(),
   );
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
+  const isReady = (): boolean => keys.isConfirmed;
   const server = await S3Server.listen(
-    { ...parts, ...counting, keys: access, tokens, service: { ...service, interceptors: [access, ...service.interceptors] } },
+    { ...parts, ...counting, isReady, keys: access, tokens, service: { ...service, interceptors: [access, ...service.interceptors] } },
     { ...listen, region, domains, tls },
   ).catch((reason: unknown) => {
     throw reason instanceof CfsError ? reason : addressError(listen, reason as NodeJS.ErrnoException);

@@ -12,6 +12,7 @@ import { isForSts, parseKeyWish, stsAction, stsBodyBytesMax, stsResponse, type T
 import { bodyClaimsOf } from "./body-claims.ts";
 import type { Exchange } from "./exchange.ts";
 import { readFormUpload } from "./form-upload.ts";
+import { healthOf, isHealthCheck } from "./health.ts";
 import type { Interceptor, Operation, S3Request, S3Response } from "./operation.ts";
 import { parseHead, type RequestHead, uriEncodedPath } from "./request-head.ts";
 import { headersOf, isChange, refuseIgnoredHeaders } from "./request-headers.ts";
@@ -24,6 +25,8 @@ export interface DispatcherParts {
   readonly keys: KeyRing;
   readonly tokens?: TokenService;
   readonly clock: Clock;
+  /** Whether the cluster answers, for health checks. Default: always. */
+  readonly isReady?: () => boolean;
 }
 
 /** What is known of a request so far, also if it fails. */
@@ -96,6 +99,7 @@ export class Dispatcher {
     const { keys, tokens } = this.#parts;
     const sent = parseHead(method, url, rawHeaders, this.#domains);
     facts.resource = sent.path;
+    if (isHealthCheck(sent)) return healthOf(sent, this.#parts.isReady?.() ?? true);
     if (tokens !== undefined && isForSts(sent)) return tradeToken(tokens, sent, exchange, facts);
     // A browser asks with the URL, and so with the signature, of another method.
     const claim = method === "OPTIONS" ? null : claimOf(sent);
