@@ -74,7 +74,7 @@ async function neverRunPages({ page }: Desk, data: string): Promise<void> {
   expect(response.headers()).toMatchObject({
     "content-type": "application/octet-stream",
     "x-content-type-options": "nosniff",
-    "content-security-policy": expect.stringMatching(/^sandbox;/),
+    "content-security-policy": expect.stringMatching(/^sandbox;/) as unknown,
   });
   expect((await tab.goto(url))?.status()).toBe(404);
   await tab.close();

@@ -63,7 +63,7 @@ test("the command makes its folder once, and the S3 port says whether the cluste
   const [data, port, listen] = [join(site.base, "new/d1"), await freePort(), await freePort()];
   const words = ["server", "start", "--data", data, "--listen", `127.0.0.1:${listen}`, "--shards", "1", "--no-index", "--s3", `${port}`];
   const server = await site.start([...words, "--json"], port);
-  expect(JSON.parse(server.output)).toMatchObject({ dashboard: expect.stringMatching(/^http:..127.0.0.1:\d+.dashboard.#./) });
+  expect((JSON.parse(server.output) as { dashboard: string }).dashboard).toMatch(/^http:..127.0.0.1:\d+.dashboard.#./);
   const paths = ["/healthz", "/minio/health/ready", "/minio/health/cluster", "/minio/health/live"];
   const health = (): Promise<number[]> => Promise.all(paths.map(async (path) => (await send(server, null, { path })).status));
   expect([await health(), (await send(server, null, { path: "/minio/health/other" })).status]).toEqual([[200, 200, 200, 200], 404]);

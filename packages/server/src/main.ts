@@ -192,7 +192,6 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
-
   const close = stopOnce(stack.move(), { logger, node, store, onStopping });
   onFailed = (error) => {
     if (node.fatal !== null) return;

@@ -18,7 +18,7 @@ export interface HttpService {
   /** Null without --http. */
   readonly address: Address | null;
   readonly routes: readonly Route[];
-  /** Null without a dashboard. It signs in only on a server without certificates, which trusts all. */
+  /** Null without a dashboard. It signs in only without certificates, where all are trusted. */
   readonly dashboardUrl: () => Promise<string | null>;
   /** Lets browsers move files through the server's port at this address, until the result ends. */
   readonly openTransfers: (listen: Address) => AsyncDisposable;

@@ -53,9 +53,9 @@ import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { withTransportFlags } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
-import { machineOf, makeDataFolders, noteDataFolders } from "../s3/data-folders.ts";
-import { checkHosted, consoleAddress, HostedGateway } from "../s3/hosted-gateway.ts";
+import { HostedGateway } from "../s3/hosted-gateway.ts";
 import { type HostedOptions, hostedOptions, parseHostedListen } from "../s3/hosted-options.ts";
+import { prepareHosted, printHosted } from "../s3/hosted-start.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { startMaybeUnattended, type UnattendedFlags } from "../server/unattended-start.ts";
@@ -251,17 +251,6 @@ interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
   readonly onRunning?: (node: number) => void;
 }
 
-function printHosted(ui: Ui, { url, keyCount }: HostedGateway, dashboard: string | null, { host, port }: Address): void {
-  ui.print(keyCount === null ? `S3 will be at ${url}; its gateway does not run yet` : `S3 is at ${url}, and its health at ${url}/healthz`);
-  if (dashboard !== null) {
-    const own = formatAddress({ host: ["0.0.0.0", "::"].includes(host) ? listenDefault.host : host, port });
-    const command = `cfs admin dashboard${own === formatAddress(listenDefault) ? "" : ` --server ${own}`}`;
-    ui.print(`the dashboard (console) is at ${dashboard}`);
-    ui.print(dashboard.includes("#") ? `this link signs in once, within 15 minutes; for another: ${command}` : `to sign in: ${command}`);
-  }
-  if (keyCount === 0) ui.note("S3 clients need a key: set CFS_S3_ACCESS_KEY and CFS_S3_SECRET_KEY, or see: cfs admin key create --help");
-}
-
 export async function runServerStart(
   options: ServerOptions,
   ui: Ui,
@@ -416,27 +405,6 @@ function hostedOf(flags: FlagsWithS3, file: ServerFile): HostedOptions | null {
   );
 }
 
-/** Folders are made only for `--data`, because a service with a file must wait for its disks. */
-async function prepareHosted(
-  asked: ServerOptions,
-  hosted: HostedOptions,
-  flags: ServerStartFlags,
-  ui: Ui,
-): Promise<[ServerOptions, StartExtras]> {
-  const [machine, { data }] = [machineOf(asked.home), asked];
-  mustBeOutsideCfs(data);
-  await checkHosted(hosted, asked);
-  if (flags.data !== undefined) for (const path of makeDataFolders(machine, data)) ui.note(`made the folder ${path}`);
-  const onRunning = (): void => {
-    const problem = noteDataFolders(machine, data);
-    if (problem !== null) ui.note(`cfs cannot note which folders it uses, so a start without their disk may make new ones: ${problem}`);
-  };
-  return [
-    { ...asked, http: asked.http ?? (await consoleAddress(hosted, asked)) },
-    { hosted, onRunning },
-  ];
-}
-
 async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Promise<void> {
   const { s3, ...flags } = given;
   const url = s3?.findLast((one) => typeof one === "string");
@@ -444,7 +412,7 @@ async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Pr
     throw new UsageError("--s3-endpoint and --key-file need --s3 s3://BUCKET/PREFIX");
   const file = await fileOf(flags);
   const [asked, hosted] = [await serverOptions(flags, kind, file), flags.thenStop === true ? null : hostedOf(given, file)];
-  const [options, extras] = hosted === null ? [asked, flags] : await prepareHosted(asked, hosted, flags, ui);
+  const [options, extras] = hosted === null ? [asked, flags] : await prepareHosted(asked, hosted, flags.data !== undefined, ui);
   if (url === undefined) return runServerStart(options, ui, extras);
   const keyFile = keyFileOf(url, flags);
   const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile) };

@@ -26,6 +26,7 @@ import { readTlsFiles } from "@cfs/s3/checks";
 import type { S3GatewayConfig } from "@cfs/s3/gateway";
 import type { ServerOptions } from "@cfs/server";
 import { isLoopback } from "@cfs/trust";
+import { defaultPort } from "../input/parse.ts";
 import type { HostedOptions } from "./hosted-options.ts";
 import { protocolVersion } from "./hosted-protocol.ts";
 import type { GatewayCalls, HostCalls } from "./hosted-protocol.ts";
@@ -74,9 +75,10 @@ export async function checkHosted({ listen, metrics, tls }: HostedOptions, serve
   if (metrics !== null) await mustBeFree(metrics, "--s3-http", [server.listen, server.http]);
 }
 
-/** For a server without --http: the usual port if that is free, and otherwise any. */
+/** For a server without --http. The usual port is left to the server with the usual address. */
 export async function consoleAddress({ listen, metrics }: HostedOptions, server: Pick<ServerOptions, "listen">): Promise<Address> {
   const usual = { host: "127.0.0.1", port: consolePort };
+  if (server.listen.port !== defaultPort) return { ...usual, port: 0 };
   return mustBeFree(usual, "--http", [listen, metrics, server.listen]).then(
     () => usual,
     () => ({ ...usual, port: 0 }),

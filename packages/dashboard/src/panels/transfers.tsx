@@ -3,7 +3,7 @@ import { counted, formatBytes, paceText } from "@cfs/core/format";
 import { useQueryClient } from "@tanstack/preact-query";
 import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
-import { useIsAllowed } from "../parts/action.tsx";
+import { useMay } from "../me.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Place } from "../parts/file-place.tsx";
 import { Meter } from "../parts/meter.tsx";
@@ -16,7 +16,7 @@ const rowsMax = 50;
 
 export function UploadButton({ directory }: { readonly directory: string }): JSX.Element | null {
   const [input, client] = [useRef<HTMLInputElement>(null), useQueryClient()];
-  if (!useIsAllowed("transferPlan")) return null;
+  if (!useMay("transferPlan")) return null;
   const onStored = (): void => void client.invalidateQueries({ queryKey: ["browseDirectory"] }).catch(reportError);
   const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {
     for (const file of Array.from(currentTarget.files ?? [])) startUpload({ file, directory, onStored });
@@ -33,7 +33,7 @@ export function UploadButton({ directory }: { readonly directory: string }): JSX
 }
 
 export function DownloadButton({ path, snapshot }: Place): JSX.Element | null {
-  if (!useIsAllowed("transferPlan")) return null;
+  if (!useMay("transferPlan")) return null;
   const label = shown(`Download ${path}${snapshot === "" ? "" : ` from ${snapshot}`}`);
   return (
     <button key={label} type="button" class="action" aria-label={label} onClick={() => startDownload({ path, snapshot })}>

@@ -69,14 +69,10 @@ export function ActionHost({ children }: { readonly children: ComponentChildren 
   );
 }
 
-export function useIsAllowed(call: CallName): boolean {
-  return useContext(Allowed)?.includes(call) === true;
-}
-
 /** Shows nothing to a role that may not make `call`. */
 export function Action({ call, label, ...opened }: Opened & { readonly call: CallName; readonly label: string }): JSX.Element | null {
   const open = useContext(Open);
-  if (!useIsAllowed(call)) return null;
+  if (useContext(Allowed)?.includes(call) !== true) return null;
   // Rows come and go. By the key, a button that has the focus never becomes that of another row.
   return (
     <button key={opened.title} type="button" class="action" aria-label={opened.title} aria-haspopup="dialog" onClick={() => open(opened)}>

@@ -20,7 +20,7 @@ export interface Receiver {
   write(bytes: Uint8Array): Promise<void>;
 }
 
-/** What the readers of the store ask of a vfs, for the files of one snapshot. A handle is an inode. */
+/** What the readers of the store ask of a vfs, for a file of a snapshot. A handle is an inode. */
 export async function snapshotVfs(files: SnapshotFiles, cut: number, ino: InodeNumber): Promise<CachedVfs> {
   const place = { cut, ino, top: 0 } as const;
   const [{ attributes }, inode] = [await files.status(place), await files.inode(place)];

@@ -1,4 +1,4 @@
-/** What the servers need to manage buckets and move files for an administrator, without a gateway. */
+/** What the servers need to manage buckets and move files without a gateway. */
 export { isBucketName } from "../store/store.ts";
 export { changeBucket } from "./change-bucket.ts";
 export type { BucketChange } from "./change-bucket.ts";

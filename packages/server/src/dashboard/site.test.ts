@@ -12,7 +12,7 @@ import type { PeerIdentity } from "@cfs/trust";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HttpServer } from "../http/http-server.ts";
-import { transferCalls } from "../transfers/transfer-routes.ts";
+import { transferCalls } from "./transfer-routes.ts";
 import { browserCalls, jsonCall, requestBytesMax } from "./json-call.ts";
 import { linkHandlers, originOf } from "./links.ts";
 import type { LinkParts } from "./links.ts";

@@ -16,7 +16,7 @@ import type { FrontEnd } from "../fleet/front-ends.ts";
 import { ownerNamed, ownersFor } from "../fleet/owners.ts";
 import { hasVolume, volumeList, volumePage } from "../fleet/volume-list.ts";
 import type { LongLists } from "../lists/long-lists.ts";
-import { planTransfer } from "../transfers/transfer-plan.ts";
+import { planTransfer } from "./transfer-plan.ts";
 import { bucketList, chosenRoot } from "./bucket-list.ts";
 import type { BucketSources } from "./bucket-list.ts";
 import { bucketSizes } from "./bucket-sizes.ts";

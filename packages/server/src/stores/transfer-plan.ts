@@ -13,7 +13,7 @@ import { tenantOn } from "../files/restore-borders.ts";
 import type { FrontEnd } from "../fleet/front-ends.ts";
 import { ownersFor } from "../fleet/owners.ts";
 import { pairsOf } from "../sites/pair-book.ts";
-import { bucketRootsOf } from "../stores/bucket-list.ts";
+import { bucketRootsOf } from "./bucket-list.ts";
 
 /** The directory for the empty part of a key such as `a//b`. */
 const slashName = ".cfs-s3-slash";

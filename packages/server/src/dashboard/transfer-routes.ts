@@ -10,15 +10,15 @@ import type { TransferPlanReply, TransferPlanRequest } from "@cfs/api";
 import { CfsError, RecentMap, waitAtMost } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { callingTenant } from "@cfs/trust";
-import type { TransferBegun, TransferState } from "../dashboard/contract.ts";
-import type { LinkParts } from "../dashboard/links.ts";
-import type { Visitor } from "../dashboard/sign-ins.ts";
+import type { TransferBegun, TransferState } from "./contract.ts";
+import type { LinkParts } from "./links.ts";
+import type { Visitor } from "./sign-ins.ts";
 import { namesOf, parsePath } from "../files/reach.ts";
 import { spelledPath } from "../policies/policy-paths.ts";
 import { peerName } from "../trust/cluster-trust.ts";
-import type { Courier } from "./courier.ts";
-import type { Order } from "./courier-protocol.ts";
-import { Transfer } from "./transfer.ts";
+import type { Courier } from "../transfers/courier.ts";
+import type { Order } from "../transfers/courier-protocol.ts";
+import { Transfer } from "../transfers/transfer.ts";
 
 export interface TransferParts extends Pick<LinkParts, "clock" | "logger" | "trust"> {
   readonly courier: Pick<Courier, "move">;
