@@ -1,5 +1,6 @@
 /** Needs root, FUSE and Chromium. The page Files, on three servers without certificates. */
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
@@ -9,6 +10,7 @@ import { Operator } from "../cluster/operator.ts";
 import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
 import { whySkipped } from "../settings.ts";
 import { Dialog } from "./dialog.ts";
+import { TransferPanel } from "./transfer-panel.ts";
 
 const odd = "<b>50% &+#?\n";
 const oddShown = String.raw`<b>50% &+#?\x0a`;
@@ -66,6 +68,14 @@ async function undoFinishedRestore(page: Page, operator: Operator): Promise<void
   expect(await readFile(at("newer"), "utf8")).toBe("newer");
 }
 
+async function moveFileWithServerDown(page: Page, onMount: string): Promise<void> {
+  const [panel, up] = [new TransferPanel(page), randomBytes(3 << 20)];
+  await panel.goTo("/data");
+  await panel.choose({ up });
+  await panel.finish();
+  expect([up.equals(await readFile(onMount)), up.equals((await panel.download("/data/up")).bytes)]).toEqual([true, true]);
+}
+
 async function filterLargeDirectory(page: Page, operator: Operator): Promise<void> {
   execFileSync("sh", ["-ec", "mkdir many; cd many; seq -f name-%04g 1200 | xargs touch; echo text >name-0777; sync name-0777 ."], {
     cwd: operator.mount.path,
@@ -76,9 +86,9 @@ async function filterLargeDirectory(page: Page, operator: Operator): Promise<voi
   await expectText(page, "Present files", /1,200 entries[^]*name-0001[^]*1 to 25 of 1,200/);
   execFileSync("sh", ["-ec", "rm many/name-000[12]; sync many"], { cwd: operator.mount.path });
   await page.getByRole("group", { name: "Pages: Entries", exact: true }).getByText("Next").press("Enter");
-  await expectText(page, "Present files", /Modified\s+name-0026[^]*24 to 48 of 1,198/i);
+  await expectText(page, "Present files", /Modified\s+Action\s+name-0026[^]*24 to 48 of 1,198/i);
   await page.getByRole("group", { name: "Entries", exact: true }).getByRole("button", { name: "Size" }).press("Enter");
-  await expectText(page, "Present files", /Modified\s+name-0777[^]*1 to 25 of/i);
+  await expectText(page, "Present files", /Modified\s+Action\s+name-0777[^]*1 to 25 of/i);
   await page.getByLabel("Filter: Entries", { exact: true }).fill("NAME 99");
   await expect.poll(() => page.getByRole("link", { name: /^name-/ }).count(), { timeout: 60_000 }).toBe(21);
   await expectAccessible(page);
@@ -136,6 +146,7 @@ test.skipIf(whySkipped("the page Files") !== null)(
       await page.getByLabel("Type data to confirm").fill("data");
       await submit(page);
       expect(await readdir(at(odd))).toEqual(["file"]);
+      await moveFileWithServerDown(page, at("up"));
       expect(troubles).toEqual([]);
     });
   },

@@ -68,6 +68,15 @@ test.skipIf(whySkipped("the dashboard") !== null)(
     await panel.choose({ denied: "text" });
     await panel.finish(/1 failed[^]*(policy|Access)/);
     expect([await get(server, "denied"), troubles]).toEqual(["NoSuchKey", []]);
+
+    await send(server, firstKey, { method: "DELETE", path: "/box", query: { policy: "" } });
+    const pieces = await panel.holdPieces();
+    await panel.choose({ note: "x".repeat(1 << 20) });
+    await panel.press("Replace note");
+    await pieces.whenHeld;
+    await server.crash();
+    await pieces.release();
+    await expect.poll(() => get(server, "note"), patiently).toBe("third");
     expect(await server.stop()).toBe(0);
   },
 );

@@ -27,6 +27,16 @@ export class TransferPanel {
     await chooser.setFiles(Object.entries(files).map(([name, content]) => ({ name, mimeType, buffer: Buffer.from(content) })));
   }
 
+  /** Holds each piece of an upload but its first, until `release`. */
+  async holdPieces(): Promise<{ readonly whenHeld: Promise<void>; readonly release: () => Promise<void> }> {
+    const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    await this.#page.route("**/api/upload-piece", async (route) => {
+      if (route.request().headers()["x-cfs-offset"] !== "0") await (held.resolve(), released.promise);
+      await route.continue();
+    });
+    return { whenHeld: held.promise, release: () => (released.resolve(), this.#page.unrouteAll({ behavior: "wait" })) };
+  }
+
   /** Waits for the outcome, and takes it off the list. */
   async finish(outcome: string | RegExp = "1 file: 1 done"): Promise<void> {
     await this.says(outcome);

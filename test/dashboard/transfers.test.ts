@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { chmod, chown, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Page, Route } from "playwright-core";
+import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { expectText, openTab } from "../insight/browser.ts";
 import { whySkipped } from "../settings.ts";
@@ -13,16 +13,6 @@ import { TransferPanel } from "./transfer-panel.ts";
 const large = randomBytes((9 << 20) + 17);
 const script = "<script>alert(localStorage.getItem('cfs-proof'))</script>";
 const odd = 'é "50%" \\x41.html';
-
-/** Holds each piece of an upload but its first, until the result is called. */
-async function holdPieces(page: Page): Promise<{ readonly whenHeld: Promise<void>; readonly release: () => Promise<void> }> {
-  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  await page.route("**/api/upload-piece", async (route: Route) => {
-    if (route.request().headers()["x-cfs-offset"] !== "0") await (held.resolve(), released.promise);
-    await route.continue();
-  });
-  return { whenHeld: held.promise, release: () => (released.resolve(), page.unrouteAll({ behavior: "wait" })) };
-}
 
 /** A call that the page offers no button for. The result is its answer, as text. */
 function ask(page: Page, name: string, request: object): Promise<string> {
@@ -84,7 +74,7 @@ async function storeWholeOrNothing({ page, cfs }: Desk, data: string): Promise<v
   const panel = new TransferPanel(page);
   await panel.goTo("/data");
   const before = await readdir(data);
-  let pieces = await holdPieces(page);
+  let pieces = await panel.holdPieces();
   await panel.choose({ half: large });
   await pieces.whenHeld;
   await panel.says(/ of 9.00 MiB/);
@@ -95,7 +85,7 @@ async function storeWholeOrNothing({ page, cfs }: Desk, data: string): Promise<v
   await panel.finish("Nothing is stored");
   expect(await readdir(data)).toEqual(before);
 
-  pieces = await holdPieces(page);
+  pieces = await panel.holdPieces();
   await panel.choose({ race: large });
   await pieces.whenHeld;
   await writeFile(join(data, "race"), "from a mount", { flush: true });
