@@ -85,9 +85,9 @@ test.skipIf(reason !== null)("a drain of the serving server keeps the redundancy
     expect(await operator.must("admin scrub")).toContain("all are correct");
 
     await Promise.all([1, 4].map((number) => operator.node(number).end("SIGKILL")));
-    await operator.until(/lack fragments[^]*rack a is down/);
+    await operator.until(/lack redundancy[^]*rack a is down/);
     expect((await operator.cfs("admin status")).stdout).toMatch(
-      /! rack a is down.*\n +- server 1 .*\n +- server 4 .*\n +- .*lack fragments/,
+      /! rack a is down.*\n +- server 1 .*\n +- server 4 .*\n +- .*lack redundancy/,
     );
   });
 });

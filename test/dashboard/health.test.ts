@@ -116,9 +116,9 @@ test.skipIf(whySkipped("figures and warnings") !== null)("one thing has one figu
 
     await operator.must("admin maintenance start 3");
     await operator.node(3).end("SIGKILL");
-    await expectWarnings(operator, page, /server 3 is down and in maintenance[^]*lack fragments/i);
+    await expectWarnings(operator, page, /server 3 is down and in maintenance[^]*lack redundancy/i);
     await operator.must("admin maintenance stop 3");
-    await expectWarnings(operator, page, /server 3 .* is down[^]*lack fragments[^]*another server is lost[^]*node list/i);
+    await expectWarnings(operator, page, /server 3 .* is down[^]*lack redundancy[^]*another server is lost[^]*node list/i);
     await expectAccessible(page);
     const manual = await followWarning(page, "Read more in the manual");
     expect(await manual.locator(":target").innerText()).toBe("A server is down");
@@ -129,7 +129,7 @@ test.skipIf(whySkipped("figures and warnings") !== null)("one thing has one figu
     await manual.close();
 
     await rm(operator.node(1).data[1] ?? "", { recursive: true, maxRetries: 10 });
-    await expectWarnings(operator, page, /server 3 .* is down[^]*cannot be read/i, /n1d2.* is failed[^]*drive replace/);
+    await expectWarnings(operator, page, /server 3 .* is down[^]*cannot be read/i, /n1d2.* is failed[^]*keep this disk[^]*drive locate/i);
     expect(await page.locator(".reasons > li.critical").count()).toBe(1);
 
     await operator.node(2).end("SIGKILL");

@@ -59,7 +59,7 @@ test.skipIf(whySkipped("the dashboard") !== null)("the pages of a large cluster 
   await next("List of volumes");
   await expectText(page, "Volumes", /vm-25[^]*vm-29[^]*26 to 30 of 30/);
   await page.getByLabel("Filter: List of volumes").fill("vm-7");
-  await expectText(page, "Volumes", /Actions\s+vm-7\s+ready\s+32.0 GiB/i);
+  await expectText(page, "Volumes", /Actions\s+vm-7\s+(available|in-use)\s+32.0 GiB/i);
 
   // A slow machine has more rounds, so the bound is a rate.
   const roundCount = 1 + Math.floor((performance.now() - beganMs) / 10_000);

@@ -23,7 +23,7 @@ async function manageVolumes({ page, cfs, paste }: Desk): Promise<void> {
   await dialog.box.getByLabel("From").selectOption("db@monday");
   await dialog.finish("has the data of db@monday");
   await page.getByRole("button", { name: "Size", exact: true }).press("Enter");
-  await expectText(page, "Volumes", /db\s+ready\s+2.00 GiB[^]*copy\s+ready\s+1.00 GiB/);
+  await expectText(page, "Volumes", /db\s+available\s+2.00 GiB[^]*copy\s+available\s+1.00 GiB/);
   dialog = await Dialog.open(page, "Roll back the volume db");
   await dialog.confirm("db");
   await dialog.finish("the size of db@monday");
@@ -99,7 +99,7 @@ async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
   await (await Dialog.open(page, "Create a bucket", { Name: "own", "User id": "5" })).finish("is ready");
   expect(await readdir(join(mount, "a/buckets"))).toEqual(["own"]);
   await visit(desk.page, "Volumes");
-  await expectText(desk.page, "Volumes", /db \(tenant a\)\s+ready\s+4.00 MiB/);
+  await expectText(desk.page, "Volumes", /db \(tenant a\)\s+available\s+4.00 MiB/);
   await page.close();
   expect(troubles).toEqual([]);
   const record = {

@@ -39,7 +39,7 @@ async function showOwners({ page, cfs }: Desk): Promise<void> {
   await cfs("volume attach db --client vm7");
   await cfs(`admin bucket create photos --user ${userInfo().username}`);
   await visit(page, "Volumes");
-  await expectText(page, "Volumes", /db\s+ready[^]*vm7/);
+  await expectText(page, "Volumes", /db\s+in-use[^]*vm7/);
   await inspect(page, "volume-writer");
   await visit(page, "Buckets");
   await expectText(page, "Buckets", "photos");

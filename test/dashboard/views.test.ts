@@ -62,11 +62,11 @@ async function visitVolume(page: Page, operator: Operator, address: string): Pro
   const write = (): void => void qemu.stdin.write("write 0 64k\n");
   qemu.stdin.on("error", () => undefined);
   qemu.stdout.on("data", (text) => String(text).includes("qemu-io>") && setTimeout(write, 100));
-  await expectText(page, "Volumes", new RegExp(String.raw`db\s+open\s+1.00 GiB\s+64.0 KiB\s+1\s+${hostname()} \(${address}\)`));
+  await expectText(page, "Volumes", new RegExp(String.raw`db\s+in-use\s+1.00 GiB\s+64.0 KiB\s+1\s+${hostname()} \(${address}\)`));
   await expectAccessible(page);
   await open(page, "Gateways");
   await expectText(page, "All gateways", new RegExp(String.raw`${address}\s+db\s+connected\s+\S+\s+\S+\s+0 B\s+\S+ KiB`));
-  expect(await operator.must("admin volume list")).toMatch(/db +- +ready +1.00 GiB +64.0 KiB +1 /);
+  expect(await operator.must("admin volume list")).toMatch(/db +- +in-use +1.00 GiB +64.0 KiB +1 /);
   await expectAccessible(page);
 }
 
@@ -104,7 +104,7 @@ test.skipIf((whySkipped("the dashboard") ?? whyNoSamba()) !== null)("the dashboa
     await visitVolume(page, operator, nbd.address);
     s3.child.kill("SIGSTOP");
     await open(page, "Volumes");
-    await expectText(page, "Volumes", /db\s+ready/);
+    await expectText(page, "Volumes", /db\s+available/);
     await open(page, "Gateways");
     await expectText(page, "All gateways", /Written\/s\s+S3 on[^]*(silent|away)[^]*NBD on/i);
     s3.child.kill("SIGCONT");

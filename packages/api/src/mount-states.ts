@@ -1,5 +1,5 @@
 /** The state of a mount and of its cache. A server sorts and searches by what the browser shows. */
-import type { Client, ClientCache } from "./generated/messages.ts";
+import type { Client, ClientCache, Volume } from "./generated/messages.ts";
 
 export type MountState = "connected" | "by a detour" | "away" | "silent";
 
@@ -21,4 +21,10 @@ export function cacheTroubleOf({ hasTrouble, damagedCount }: ClientCache): numbe
 
 export function hitPercentOf({ hitBytes, missBytes }: ClientCache): number {
   return Math.floor((100 * hitBytes) / Math.max(1, hitBytes + missBytes));
+}
+
+/** In the words of `cfs volume list`. Programs read "ready" in the message for the last two. */
+export function volumeStateOf({ state, openOn, writer }: Pick<Volume, "state" | "openOn" | "writer">): string {
+  if (state !== "ready") return state;
+  return openOn.length > 0 || writer !== "" ? "in-use" : "available";
 }

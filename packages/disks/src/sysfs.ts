@@ -5,7 +5,7 @@
  * Invariants: nothing here rejects or needs a privilege. The kernel has these answers in memory, so
  * no disk wakes up. Only virtio asks its host for the serial number.
  */
-import { readdir, readFile, realpath } from "node:fs/promises";
+import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import type { Disk } from "@cfs/api";
 import { diskOf, disksPerDriveMax, plainText } from "./disk-records.ts";
@@ -25,6 +25,7 @@ export interface KernelDisk {
 }
 
 const layersMax = 16;
+const loopsMax = 2;
 const sectorBytes = 512;
 const vpdHeaderBytes = 4;
 const pciAddress = /^[\da-f]{4,}:[\da-f]{2}:[\da-f]{2}\.\d$/;
@@ -137,8 +138,21 @@ async function kernelDisksAt(directories: readonly string[], root: string): Prom
   return found.filter((one) => one !== null);
 }
 
+/** A loop device stands for the disks under its file. */
+async function hardwareOf(mount: Mount | null, root: string, layersLeft: number): Promise<string[]> {
+  const found: string[] = [];
+  for (const leaf of (await leavesOf(mount, root)).slice(0, disksPerDriveMax)) {
+    const file = (await textOf(`${leaf}/loop/backing_file`)).trimEnd();
+    if (file === "") found.push(leaf);
+    // The file can lie in another mount namespace, where the same path means something else.
+    else if (layersLeft > 0 && (await stat(file).catch(() => null))?.isFile() === true)
+      found.push(...(await hardwareOf(await mountOf(file, root), root, layersLeft - 1)));
+  }
+  return [...new Set(found)];
+}
+
 export async function disksOf(mount: Mount | null, root: string): Promise<KernelDisk[]> {
-  return kernelDisksAt((await leavesOf(mount, root)).slice(0, disksPerDriveMax), root);
+  return kernelDisksAt((await hardwareOf(mount, root, loopsMax)).slice(0, disksPerDriveMax), root);
 }
 
 export async function allDisks(root: string): Promise<KernelDisk[]> {

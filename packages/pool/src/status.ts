@@ -148,6 +148,10 @@ async function notesOf(store: Store): Promise<string[]> {
   const names = (group: readonly Drive[]): string => group.map(({ record }) => record.name).join(", ");
   const shared = [...Map.groupBy(drives.online, ({ device }) => device).values()].filter((group) => group.length > 1);
   const notes = shared.map((group) => `${names(group)} are on one file system, so they would fail together`);
+  const uses = drives.online.flatMap((drive) => store.disks.of(drive).flatMap((disk) => (disk.goneMs > 0 ? [] : { drive, disk })));
+  for (const [device, group] of Map.groupBy(uses, ({ disk }) => disk.device))
+    if (new Set(group.map(({ drive }) => drive.device)).size > 1)
+      notes.push(`${names(group.map(({ drive }) => drive))} share the disk ${device}, so they would fail together`);
   for (const { record } of drives.online)
     if (!record.hasOwnDisk)
       notes.push(`${record.name} is on the system disk. If you forgot to mount its disk: cfs pool replace ${record.name} DIR`);
@@ -191,6 +195,14 @@ export interface PoolProblem {
   readonly advice: string;
 }
 
+/** While more drives are out than the parity covers, a new disk would give up files. */
+function keepingDisk(problem: PoolProblem, drives: readonly DriveStatus[]): PoolProblem {
+  const drive = drives.find(({ name, state }) => problem.code === "pool-drive" && name === problem.subject && state === "missing");
+  if (drive === undefined) return problem;
+  const back = drive.path === "" ? "Name it there again" : "Check its cables and mount it";
+  return { ...problem, advice: `Keep its disk, because files may need it. ${back}, then run: cfs pool rebuild ${drive.name}` };
+}
+
 export function withAdvice({ text, advice }: Pick<PoolProblem, "text" | "advice">): string {
   return advice === "" ? text : `${text}. ${advice}`;
 }
@@ -225,7 +237,12 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
   if (failure !== null)
     add("pool-read-only", "", `the pool accepts no changes: ${failure.text}`, "Check the drives, then unmount and mount it");
   else if (running?.commits.isReadOnly === true)
-    add("pool-read-only", "", "the pool is read-only until drives return", "To give up their files: cfs pool mount --force");
+    add(
+      "pool-read-only",
+      "",
+      "the pool is read-only until drives return",
+      "Only if they are lost for good, give up their files: cfs pool mount --force",
+    );
   const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
   if (unimported.length > 0 && running?.job?.label !== "import")
     add(
@@ -261,7 +278,7 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
       `the worker ${name} is stuck for ${formatDuration(waitedMs / 1000)}: ${error || "it makes no progress"}`,
       "Look into the log of the pool, and of the kernel",
     );
-  return { drives, tolerance, problems };
+  return { drives, tolerance, problems: tolerance < 0 ? problems.map((one) => keepingDisk(one, drives)) : problems };
 }
 
 /** `running` is null for a pool that no process has open. */

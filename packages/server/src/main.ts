@@ -53,8 +53,10 @@ import { mayNoteBatches, smallFileRule, stemLengthOf } from "./small-file-rule.t
 import { staleNames } from "./stale-names.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
+import type { SecretPlace } from "./trust/authority-secret.ts";
 import { withKeySecrets } from "./trust/key-secrets.ts";
 import { withKmsSecrets } from "./trust/kms-secrets.ts";
+import { LockedKeys } from "./trust/locked-keys.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress, reachableAt } from "./trust/reachable.ts";
@@ -169,7 +171,9 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  const parts = { ...machine, ...memory, time, loopWatch, ...openDirectReads(stack, machine, { ...options, ...memory, connectionsMax }) };
+  let locked: LockedKeys | null = null;
+  const reads = openDirectReads(stack, machine, { ...options, ...memory, connectionsMax });
+  const parts = { ...machine, ...memory, ...reads, time, loopWatch, lockedKeys: () => locked?.list ?? [] };
   const opening = Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   const node = await damage.of(opening, store);
   atStop("this node", () => node.close());
@@ -188,6 +192,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
   stack.defer(watchMembers(node.memberView, options.seeds ?? [], (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
+  locked = stack.use(new LockedKeys({ clock, logger, book: () => node.trustLog.book }, secretPlaceOf(parts, options)));
   watchThisProcess(stack, parts, options);
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
@@ -258,6 +263,10 @@ interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" |
   readonly onShutdown: () => void;
 }
 
+function secretPlaceOf({ drives }: NodeParts, { home, authoritySecret }: Pick<ListenOptions, "home" | "authoritySecret">): SecretPlace {
+  return { home, clusterId: drives.clusterId, file: authoritySecret };
+}
+
 /** A command and a browser get the same handlers. */
 function adminCallsOf(
   node: Node,
@@ -265,7 +274,7 @@ function adminCallsOf(
   options: Pick<ListenOptions, "home" | "authoritySecret">,
   onShutdown: () => void = () => undefined,
 ): ReturnType<Node["adminCalls"]> {
-  const place = { home: options.home, clusterId: parts.drives.clusterId, file: options.authoritySecret };
+  const place = secretPlaceOf(parts, options);
   const sealing = { random: parts.random, audit: parts.trust()?.audit ?? null };
   return withKmsSecrets(sealing, place, withKeySecrets(sealing, place, node.adminCalls(onShutdown)));
 }

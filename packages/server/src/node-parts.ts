@@ -1,4 +1,5 @@
 /** What the start of a server has opened and decided before its node begins. */
+import type { LockedKey } from "@cfs/api";
 import type { Catalog } from "@cfs/catalog";
 import type { ClusterTime } from "@cfs/cluster";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
@@ -34,6 +35,8 @@ export interface NodeParts extends Omit<ServerMemory, "spareFiles"> {
   readonly blockThreads: BlockThreads;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
+  /** Those that this server cannot open. */
+  readonly lockedKeys: () => readonly LockedKey[];
 }
 
 export interface NodeOptions extends Omit<ServiceOptions, "home">, NoticeOptions {

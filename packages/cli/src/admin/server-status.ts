@@ -158,13 +158,14 @@ export function spareText({ protection, nodes }: NodeDetails): string {
 /** Health, room and who is connected, in a line or two. */
 export function printServerLine(address: string, status: StatusReply, ui: Ui): void {
   const { health, reencode } = detailsOf(status);
-  const { drives, connections } = status;
+  const { drives, connections, gatewayCount = 0 } = status;
   const online = drives.filter(({ state }) => state === "DRIVE_ONLINE").length;
   const parts = [
     ui.paint(styleByLevel[health.level], health.level),
     `${online} of ${drives.length} drives`,
     usedText(status),
-    `${connections} mount${connections === 1 ? "" : "s"}`,
+    counted(connections - gatewayCount, "mount"),
+    ...(gatewayCount > 0 ? [counted(gatewayCount, "gateway")] : []),
     uptimeText(status),
     ...(reencode.waiting > 0 ? [`${counted(reencode.waiting, "segment")} to re-encode`] : []),
   ];

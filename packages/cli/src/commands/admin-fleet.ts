@@ -1,5 +1,6 @@
 /** `cfs admin host|gateway|volume list`: what runs where, as the coordinator knows it. */
 import type { Gateway, Host, Volume } from "@cfs/api";
+import { volumeStateOf } from "@cfs/api/mount-states";
 import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
@@ -43,7 +44,7 @@ function volumeRow({ name, tenant, state, sizeBytes, usedBytes, snapshotCount, o
   return [
     name,
     tenant || "-",
-    state,
+    volumeStateOf({ state, openOn, writer }),
     ...figures,
     shownText(openOn.join(", ")) || "-",
     shownText(movingTo ? `${writer} (moving to ${movingTo})` : writer) || "-",

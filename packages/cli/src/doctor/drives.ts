@@ -1,5 +1,5 @@
 /** Whether directories can be drives, and whether their file systems are good ones for that. */
-import { realpathSync, statfsSync, statSync } from "node:fs";
+import { readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { CfsError, formatBytes, listMounts, type MountEntry } from "@cfs/core";
 import { serviceHome } from "@cfs/trust";
 import { type Finding, fine, refusal, warning } from "./finding.ts";
@@ -63,6 +63,21 @@ export async function driveFindings(paths: readonly string[]): Promise<Finding[]
     }
   }
   return found;
+}
+
+/**
+ * True if no process has the lock of one of these drives, so their server does not run. To take the
+ * lock for a moment could stop a server that starts just then.
+ */
+export function areUnused(paths: readonly string[]): boolean {
+  try {
+    const locks = readFileSync("/proc/locks", "latin1");
+    // Only the inode is compared, because btrfs reports another device there.
+    return paths.every((path) => !locks.includes(`:${statSync(`${path}/lock`, { bigint: true }).ino} `));
+  } catch {
+    // A drive is missing, or hidden from this user.
+    return false;
+  }
 }
 
 /** For directories without a file system of cfs: disks that are not mounted look like new ones. */

@@ -9,12 +9,12 @@ import { hasSystemd, hostUnit, isEnabled, serverUnit } from "../setup/systemd.ts
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
 import { diskFindings } from "./disks.ts";
-import { driveFindings, vanishedFindings } from "./drives.ts";
+import { areUnused, driveFindings, vanishedFindings } from "./drives.ts";
 import { type Finding, warning } from "./finding.ts";
 import { diskAccessFinding, fuseFeatureFindings, fuseFinding } from "./kernel.ts";
 import { limitFindings, memoryFinding } from "./limits.ts";
 import { isTaken, portFindings } from "./ports.ts";
-import { serverFindings } from "./servers.ts";
+import { chooseMounted, serverFindings } from "./servers.ts";
 import { surveyServers } from "./survey.ts";
 import { judgeServer, mountFindings } from "./units.ts";
 import { mountVersionFindings, versionFindings } from "./versions.ts";
@@ -38,10 +38,10 @@ async function clusterFindings(server: ServerAddress | null, signal: AbortSignal
   ];
 }
 
-/** Of the first mount whose source names servers. */
-function mountedServers(): ServerAddress | null {
-  const mount = listCfsMounts().find(({ source }) => /^\S+:\d+$/.test(source));
-  return mount === undefined ? null : parseServers(mount.source);
+/** For a machine that is not set up. Its mounts may belong to several clusters. */
+async function mountedClusterFindings(signal: AbortSignal): Promise<Finding[]> {
+  const { finding, source } = chooseMounted(listCfsMounts());
+  return [finding, ...(await clusterFindings(source === null ? null : parseServers(source), signal))];
 }
 
 interface OwnServer {
@@ -57,7 +57,7 @@ async function examineServer(flags: ServerStartFlags, instance: Instance | null,
   const own = await serverOptions({ ...flags, ...(instance && { config: instance.config }) }, "join");
   // Only root can look into the drives of the unit.
   const isSetUp = holdFileSystem(own.data) || (flags.data === undefined && process.geteuid?.() !== 0);
-  const isRunning = isSetUp && isTaken("tcp", own.listen.port);
+  const isRunning = isSetUp && isTaken("tcp", own.listen.port) && !areUnused(own.data);
   const found = isSetUp ? [] : await vanishedFindings(own.data);
   if (instance !== null && found.length === 0)
     found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(instance.unit, signal) : null }, instance));
@@ -86,7 +86,8 @@ export async function examine({ server: named, s3, s3Endpoint, ...flags }: Docto
     found.push(warning("unit.server", `${hostUnit} is not enabled`, "no server starts at boot", `run: systemctl enable ${hostUnit}`));
   if (isAsSetUp) found.push(...mountFindings());
   found.push(...(await ntpFindings(signal)));
-  found.push(...(await clusterFindings(named ?? (own === null ? (configuredServers() ?? mountedServers()) : own.address), signal)));
+  const server = named ?? (own === null ? configuredServers() : own.address);
+  found.push(...(await (server === null && own === null ? mountedClusterFindings(signal) : clusterFindings(server, signal))));
   if (s3 !== undefined) found.push(await namedBucketFinding(s3, s3Endpoint ?? ""));
   return found;
 }

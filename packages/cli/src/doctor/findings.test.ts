@@ -4,6 +4,7 @@ import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import type { Node } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -11,11 +12,12 @@ import { runCli } from "../program.ts";
 import { memoryUi } from "../testing.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { offsetFindings } from "./clock.ts";
-import { type DriveFacts, judgeDrive } from "./drives.ts";
+import { areUnused, type DriveFacts, judgeDrive } from "./drives.ts";
 import type { Finding } from "./finding.ts";
 import { fuseFeatureFindings, fuseFinding } from "./kernel.ts";
 import { memoryFinding } from "./limits.ts";
-import { serverFindings } from "./servers.ts";
+import { portFindings } from "./ports.ts";
+import { chooseMounted, serverFindings } from "./servers.ts";
 import type { Answer } from "./survey.ts";
 import { judgeMounts, judgeServer } from "./units.ts";
 import { mountVersionFindings, versionFindings } from "./versions.ts";
@@ -144,4 +146,38 @@ test("cfs doctor ends with 3 for a drive with other files and a port in use, and
     `another program uses TCP port ${port}`,
   ]);
   expect(readdirSync(empty)).toEqual([]);
+});
+
+test.each([
+  ["127.0.0.1", /listens on 127\.0\.0\.1:\d+, where no other machine reaches it$/],
+  ["::ffff:127.0.0.2", /listens on 127\.0\.0\.2:\d+, where/],
+])("a server on %s is named with that address, whatever was asked for", async (host, pattern) => {
+  await using server = createServer().listen(0, host);
+  await once(server, "listening");
+  const listen = { host: "0.0.0.0", port: (server.address() as AddressInfo).port };
+  const [finding] = await portFindings({ listen, http: null, isRunning: true }, new AbortController().signal);
+  expect(finding?.found).toMatch(pattern);
+});
+
+test("a server counts as running only while a process has its drives", () => {
+  const drive = mkdtempSync(join(tmpdir(), "cfs-doctor-"));
+  onTestFinished(() => rmSync(drive, { recursive: true }));
+  using lock = new DatabaseSync(join(drive, "lock"));
+  expect([areUnused([drive]), areUnused([join(drive, "hidden")])]).toEqual([true, false]);
+  lock.exec("BEGIN EXCLUSIVE");
+  expect(areUnused([drive])).toBe(false);
+});
+
+test("the servers of a mount are checked only if no other mount names others, and the mount is named", () => {
+  const [a, again, b] = ["n1:9400 /a", "n1:9400 /again", "n7:9400 /b"].map((line) => ({
+    source: line.slice(0, 7),
+    mountpoint: line.slice(8),
+  }));
+  const chosen = (...mounts: unknown[]) => chooseMounted(mounts as Parameters<typeof chooseMounted>[0]);
+  expect(chosen(a, again)).toMatchObject({ source: "n1:9400", finding: { found: "the servers to check are n1:9400, of the mount /a" } });
+  expect(chosen(a, b)).toMatchObject({
+    source: null,
+    finding: { level: "warning", found: expect.stringMatching(/\/a; n7.*\/b$/) as string },
+  });
+  expect(chosen()).toMatchObject({ source: null, finding: { level: "ok" } });
 });

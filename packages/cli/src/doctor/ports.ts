@@ -3,7 +3,7 @@
  * bind one for a moment could stop a server that starts just then.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createServer, SocketAddress } from "node:net";
 import { isLoopback } from "@cfs/trust";
 import { type Address, formatAddress } from "../input/parse.ts";
 import { runProgram } from "../setup/run-program.ts";
@@ -14,11 +14,23 @@ type Protocol = "tcp" | "udp";
 /** In proc_net(5): TCP_LISTEN, and TCP_CLOSE for a UDP socket without a peer. */
 const boundState: Readonly<Record<Protocol, string>> = { tcp: "0A", udp: "07" };
 
-/** At any address of this machine. */
-export function isTaken(protocol: Protocol, port: number): boolean {
+/** The kernel prints words of 32 bits in its own byte order, and cfs runs on little-endian CPUs. */
+function hostOf(hex: string): string {
+  const bytes = Buffer.from(hex, "hex").swap32();
+  if (bytes.length === 4) return bytes.join(".");
+  const address = bytes.toString("hex").replaceAll(/(.{4})(?!$)/g, "$1:");
+  return new SocketAddress({ address, family: "ipv6" }).address.replace(/^::ffff:(?=.*\.)/, "");
+}
+
+/** The addresses of this machine at which somebody has the port. */
+function boundHosts(protocol: Protocol, port: number): string[] {
   const tables = [`/proc/net/${protocol}`, `/proc/net/${protocol}6`].filter((path) => existsSync(path));
-  const line = new RegExp(`^ *\\d+: \\w+:${port.toString(16).toUpperCase().padStart(4, "0")} \\S+ ${boundState[protocol]} `, "m");
-  return tables.some((path) => line.test(readFileSync(path, "latin1")));
+  const line = new RegExp(`^ *\\d+: (\\w+):${port.toString(16).toUpperCase().padStart(4, "0")} \\S+ ${boundState[protocol]} `, "gm");
+  return [...new Set(tables.flatMap((path) => [...readFileSync(path, "latin1").matchAll(line)].map(([, hex = ""]) => hostOf(hex))))];
+}
+
+export function isTaken(protocol: Protocol, port: number): boolean {
+  return boundHosts(protocol, port).length > 0;
 }
 
 /** Binds a port that the kernel chooses. */
@@ -59,8 +71,16 @@ export interface PortPlan {
 }
 
 export async function portFindings({ listen, http, isRunning }: PortPlan, signal: AbortSignal): Promise<Finding[]> {
+  const bound = isRunning ? boundHosts("tcp", listen.port) : [];
+  // A server may have other flags than this command, and without certificates it stays on loopback.
+  const hosts = bound.includes(listen.host) ? [listen.host] : bound;
+  if (hosts.length > 0) {
+    const where = hosts.map((host) => formatAddress({ ...listen, host })).join(" and ");
+    const open = hosts.find((host) => !isLoopback(host));
+    const found = `the server of this machine listens on ${where}${open === undefined ? ", where no other machine reaches it" : ""}`;
+    return [fine("port", found), ...(open === undefined ? [] : await firewallFindings({ ...listen, host: open }, signal))];
+  }
   const firewall = await firewallFindings(listen, signal);
-  if (isRunning) return [fine("port", `the server of this machine listens on ${formatAddress(listen)}`), ...firewall];
   const metrics = http === null ? [] : [await addressFinding(http, ["tcp"], "--http")];
   return [await addressFinding(listen, ["tcp", "udp"], "--listen"), ...metrics, ...firewall];
 }

@@ -1,5 +1,5 @@
 /** Whether this machine reaches each server, and whether the servers reach each other. */
-import { CfsError } from "@cfs/core";
+import { CfsError, type MountEntry, shownText } from "@cfs/core";
 import { type Finding, fine, problem, refusal, warning } from "./finding.ts";
 import type { Answer, Survey } from "./survey.ts";
 
@@ -22,6 +22,20 @@ function reachFinding({ address, reply, failure }: Answer, all: readonly Answer[
   if (deaf === undefined) return fine("server", `${address} answers`);
   const found = `${address} answers this machine, but ${deaf.address} takes it for down`;
   return problem("server", found, "the cluster works without it", "open the port between the servers, also for UDP");
+}
+
+const namedMountsMax = 5;
+
+/** The servers to check, if all mounts name the same ones. */
+export function chooseMounted(mounts: readonly Pick<MountEntry, "source" | "mountpoint">[]): { finding: Finding; source: string | null } {
+  const named = mounts.filter(({ source }) => /^\S+:\d+$/.test(source));
+  const groups = [...Map.groupBy(named, ({ source }) => source)];
+  const names = groups.slice(0, namedMountsMax).map(([source, [first]]) => shownText(`${source}, of the mount ${first?.mountpoint}`));
+  const [check, only] = ["server.choice", groups.length === 1 ? groups[0]?.[0] : undefined];
+  if (only !== undefined) return { finding: fine(check, `the servers to check are ${names.join()}`), source: only };
+  if (groups.length === 0) return { finding: fine(check, "no cluster is checked, because none is set up, mounted or named"), source: null };
+  const found = `the mounts of this machine name different servers: ${names.join("; ")}${groups.length > namedMountsMax ? "; …" : ""}`;
+  return { finding: warning(check, found, "no cluster is checked", "name one: cfs doctor --server ADDRESS"), source: null };
 }
 
 export function serverFindings({ certificate, answers, status }: Survey): Finding[] {

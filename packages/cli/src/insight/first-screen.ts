@@ -43,7 +43,8 @@ function tally(words: readonly string[]): string {
 
 function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, string] | false)[] {
   const { nodes, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
-  const { waits, trend } = status;
+  const { waits, trend, gatewayCount = 0 } = status;
+  const gateways = gatewayCount > 0 ? `, and ${counted(gatewayCount, "gateway")}` : "";
   const drives = tally(status.drives.map(({ state }) => driveWord(state)));
   const layout = layoutText(detailsOf(status));
   const away = sessions.length - status.connections;
@@ -68,7 +69,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     held.length > 0 && ["held", held.join(", ")],
     [
       "mounts",
-      `${formatCount(status.connections)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${ofMounts === "" ? "" : `; cfs ${ofMounts}`}${waiting}`,
+      `${formatCount(status.connections - gatewayCount)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${gateways}${ofMounts === "" ? "" : `; cfs ${ofMounts}`}${waiting}`,
     ],
     tier !== undefined && ["S3 tier", lagText(tier)],
   ];

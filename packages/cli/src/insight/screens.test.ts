@@ -51,6 +51,12 @@ test("the largest healthy cluster fits into 24 lines of 80 columns", () => {
   expect(lines).toEqual(expect.arrayContaining(["  and 597 more notes", "may fail now  2 drives, or 2 servers, or 1 rack"]));
 });
 
+test("gateways do not count as mounts", () => {
+  expect(screenOf({ connections: 1_024, gatewayCount: 1_023 })).toContainEqual(
+    expect.stringMatching(/^mounts +1 connected, and 1,023 gateways/),
+  );
+});
+
 test("many problems of one kind do not hide another kind", () => {
   const reasons = [...many(40, (at) => reasonOf("warning", "down", `${at} is down`)), reasonOf("warning", "full", "it is full")];
   const lines = screenOf({ verdict: { level: "warning", isServing: true, reasons, mayFail: null } });

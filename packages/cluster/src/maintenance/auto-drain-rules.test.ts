@@ -23,7 +23,7 @@ test.each<[string, Change]>([
   ["too many", { failingDiskCount: 3 }],
   ["a server is down", { areServersWell: false }],
   ["being emptied", { isAnyMoving: true }],
-  ["lack fragments", { isDataWhole: false }],
+  ["lack redundancy", { isDataWhole: false }],
   ["not read", { nowMs: 3_600_001 }],
   ["out of service", { far: { state: "DRIVE_FAILED" } }],
   ["no other healthy", { beside: { driveClass: "hdd" } }],

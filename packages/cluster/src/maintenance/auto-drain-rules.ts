@@ -52,5 +52,5 @@ export function whyNoAutoDrain(drive: DriveOnDisks, facts: DrainFacts): string |
   if (!hasSpace(() => true) || !hasSpace(({ node }) => node === drive.node))
     return `the other drives would be more than ${fullPercentMax} % full`;
   if (Math.abs(nowMs - (drive.disks[0]?.health?.measuredMs ?? 0)) > staleHealthMs) return "the disk was not read within the last hour";
-  return facts.isDataWhole ? null : "some data may lack fragments";
+  return facts.isDataWhole ? null : "some data may lack redundancy";
 }

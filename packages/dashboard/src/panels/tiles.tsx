@@ -97,7 +97,9 @@ export function MountsTile(): JSX.Element {
     <LoadedPanel title="Mounts" width="quarter" answer={useStatus()}>
       {(status) => (
         <>
-          <Figure value={formatCount(status.connections)}>connected</Figure>
+          <Figure value={formatCount(status.connections - (status.gatewayCount ?? 0))}>
+            {status.gatewayCount ? `connected, and ${counted(status.gatewayCount, "gateway")}` : "connected"}
+          </Figure>
           <Marks areUp={(detailsOf(status).sessions ?? []).map(({ isConnected }) => isConnected)} />
           <a href={`${base}mounts`}>
             {status.waits.length === 0 ? "Who causes load?" : counted(status.waits.length, "request waits", "requests wait")}

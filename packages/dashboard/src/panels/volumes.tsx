@@ -1,5 +1,6 @@
 /** The block volumes. */
 import type { Volume } from "@cfs/api";
+import { volumeStateOf } from "@cfs/api/mount-states";
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { VolumeActions, VolumeCreateAction } from "../actions/volumes.tsx";
@@ -11,9 +12,9 @@ import { Table } from "../parts/table.tsx";
 import type { Column } from "../parts/table.tsx";
 import { shown, withTenant } from "../text.ts";
 
-function stateOf({ state, openOn }: Volume): JSX.Element {
-  if (state !== "ready") return <Badge tone="warning">{state}</Badge>;
-  return openOn.length > 0 ? <Badge tone="ok">open</Badge> : <Badge tone="plain">ready</Badge>;
+function stateOf(volume: Volume): JSX.Element {
+  const state = volumeStateOf(volume);
+  return <Badge tone={state === "available" ? "plain" : state === "in-use" ? "ok" : "warning"}>{state}</Badge>;
 }
 
 function figureColumn(title: string, text: (volume: Volume) => string): Column<Volume> {

@@ -92,9 +92,13 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
   const { nodeRiskBytes, domainRiskBytes, domainLabel, exposedLogBytes } = protection;
   const found: Reason[] = [];
   const atRisk = (subject: string, bytes: number): Reason =>
-    reason("data-at-risk", `losing one ${subject} would lose data: ${formatBytes(bytes)} of file data have too few fragments elsewhere`, {
-      subject,
-    });
+    reason(
+      "data-at-risk",
+      `losing one ${subject} would lose data: ${formatBytes(bytes)} of file data have too little redundancy elsewhere`,
+      {
+        subject,
+      },
+    );
   if (voters.length === 1) {
     const next =
       servers.length < 3
@@ -144,7 +148,7 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
     if (blockedMs > 0) found.push(reason("server-overloaded", text, { subject, advice }));
   }
   if (protection.degradedBytes > 0) {
-    const text = `${formatBytes(protection.degradedBytes)} of file data lack fragments`;
+    const text = `${formatBytes(protection.degradedBytes)} of file data lack redundancy`;
     found.push(reason("data-degraded", text, { advice: "reads rebuild them from parity" }));
   }
   if (facts.issuerCount === 0) {
@@ -167,7 +171,7 @@ function drainReason({ node: subject, remainingBytes, hasVotes, isSafe }: DrainD
       command,
       advice: `to forget it: ${command}`,
     });
-  const left = remainingBytes > 0 ? `has ${formatBytes(remainingBytes)} of fragments` : hasVotes ? "votes" : "may have the last writes";
+  const left = remainingBytes > 0 ? `has ${formatBytes(remainingBytes)} of data` : hasVotes ? "votes" : "may have the last writes";
   return reason("server-draining", `server ${subject} is being drained: it still ${left}`, { subject });
 }
 

@@ -1,6 +1,8 @@
-import type { Disk } from "@cfs/api";
+import type { Disk, LockedKey } from "@cfs/api";
 import { expect, test } from "vitest";
 import { type HealthFacts, judgeHealth } from "./health.ts";
+import { lockedKeyReasons, lockedKeysMax } from "./key-health.ts";
+import { reason } from "./reasons.ts";
 
 const servers = [1, 2, 3].map((number) => ({ number, address: `n${number}:9400`, isUp: true, graceLeftMs: null, isGivenUp: false }));
 const risks = { unreadableBytes: 0, degradedBytes: 0, nodeRiskBytes: 0, domainRiskBytes: 0, exposedLogBytes: 0 };
@@ -43,7 +45,7 @@ test("a node where all is well says nothing", () => {
 test("segments that are coded again are a note: nothing has to be done", () => {
   const { level, notes } = judgeHealth({ ...well, reencodeWaiting: 12 });
   expect(level).toBe("ok");
-  expect(notes).toEqual(["12 segments wait to be re-encoded to full redundancy"]);
+  expect(notes).toEqual(["12 pieces of file data wait to be re-encoded to full redundancy"]);
 });
 
 test("the notes after a restart do not push that of plain data off the short status", () => {
@@ -57,9 +59,9 @@ test("fragments without a drive need no new drive while a server is only down", 
   const noPlace = (facts: Partial<HealthFacts>) =>
     judgeHealth({ ...well, unplacedFragments: 1, ...facts }).reasons.find(({ code }) => code === "no-place");
   const down = servers.map((server) => ({ ...server, isUp: server.number !== 3 }));
-  const text = "1 fragment waits for a drive while server 3 is down";
+  const text = "1 piece of file data waits for a drive while server 3 is down";
   expect(noPlace({ servers: down })).toMatchObject({ text, advice: "start it", command: "cfs admin node list" });
-  const add = { command: "cfs admin drive add DIR" };
+  const add = { command: "cfs admin drive add DIR --node NUMBER" };
   expect(noPlace({ servers: down.map((server) => ({ ...server, isGivenUp: !server.isUp })) })).toMatchObject(add);
   expect(noPlace({ servers: down, drives: well.drives.map((drive) => ({ ...drive, state: "DRIVE_FAILED" })) })).toMatchObject(add);
 });
@@ -69,10 +71,10 @@ test("nobody is told to evict the replicator", () => {
   expect(judgeHealth({ ...well, silentMounts }).notes.map((note) => note.includes("client evict"))).toEqual([true, false]);
 });
 
-test("one fragment and one segment are singular", () => {
+test("one piece of data is singular", () => {
   expect(judgeHealth({ ...well, unplacedFragments: 1, reencodeWaiting: 1 }).reasons.map(({ text }) => text)).toEqual([
-    "1 fragment is lost or has to move, and no drive can take it",
-    "1 segment waits to be re-encoded to full redundancy",
+    "1 piece of file data has to be rebuilt or moved, and no drive can take it",
+    "1 piece of file data waits to be re-encoded to full redundancy",
   ]);
 });
 
@@ -121,7 +123,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
     "a missing drive without a path",
     { drives: [{ driveId: "bbbbbbbbbb", path: "", node: 1, state: "DRIVE_MISSING", reason: "" }] },
     "warning",
-    /^drive bbbbbbbb is missing; bring it back: cfs admin drive add DIR, or replace it/,
+    /^drive bbbbbbbb is missing; bring it back: cfs admin drive add DIR --node NUMBER, or replace it/,
   ],
   ["a voter that lags", { lagging: [2] }, "warning", /^server 2 is behind/],
   [
@@ -159,8 +161,8 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
     /^records of the state contradict each other.*cfs fsck --repair/,
   ],
   ["nearly full drives", { emptyBytes: 10_000 }, "warning", /90 % full/],
-  ["fragments to repair", { repairQueued: 7 }, "warning", /7 fragments wait for repair/],
-  ["fragments without a drive", { unplacedFragments: 3 }, "warning", /3 fragments are lost or have to move/],
+  ["fragments to repair", { repairQueued: 7 }, "warning", /7 pieces of file data wait for repair/],
+  ["fragments without a drive", { unplacedFragments: 3 }, "warning", /3 pieces of file data have to be rebuilt/],
   ["a problem of repair", { repairProblems: ["fragment 1 of segment 2 is lost"] }, "critical", /fragment 1 of segment 2 is lost/],
   ["too few copies of the state", { stateCopies: 1 }, "warning", /the state has 1 of 3 copies/],
   ["a node that stopped", { fatal: "the journal broke" }, "critical", /this server has stopped: the journal broke/],
@@ -173,7 +175,11 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
 test("critical comes first, and many problems are counted", () => {
   const repairProblems = Array.from({ length: 9 }, (_, index) => `problem ${index}`);
   const { warnings } = judgeHealth({ ...well, repairProblems, repairQueued: 1 });
-  expect(warnings).toEqual([...repairProblems.slice(0, 5), "4 more fragments could not be repaired", "1 fragment waits for repair"]);
+  expect(warnings).toEqual([
+    ...repairProblems.slice(0, 5),
+    "4 more pieces of file data could not be repaired",
+    "1 piece of file data waits for repair",
+  ]);
 });
 
 test("what is by design is a note, and the node is well", () => {
@@ -239,4 +245,60 @@ test("stuck work warns on any server, and stands beneath another warning only if
     ["packer of server 1", "space-full"],
     ["reclaimer of server 1", ""],
   ]);
+});
+
+test.each<[string, Partial<HealthFacts>]>([
+  ["unreadable", { protection: { ...protection, unreadableBytes: 1 } }],
+  ["doubtful", { protection: { ...protection, doubtfulBytes: 1 } }],
+  ["in shards without a majority", { darkReasons: [reason("shards-dark", "programs wait")] }],
+])("while files are %s, no advice gives up a disk or a server", (_name, facts) => {
+  const drives = [
+    onDisk("A", { failure: "bad" }, { state: "DRIVE_FAILED", reason: "/d has no identity.json: it is gone" }),
+    onDisk("B", {}, { state: "DRIVE_MISSING", path: "" }),
+    onDisk("C", { failure: "bad" }, { state: "DRIVE_AWAY", node: 3 }),
+    onDisk("D", { failure: "bad" }, { state: "DRIVE_SUSPECT" }),
+  ];
+  const down = servers.map((one) => ({ ...one, isUp: one.number === 1, address: one.number === 2 ? "n1:9400" : one.address }));
+  const { reasons, warnings } = judgeHealth({ ...well, ...facts, drives, servers: down, layout: { k: 1, m: 0 }, unplacedFragments: 9 });
+  const giving = reasons.filter(({ advice, command }) => /replace|remove|pull|give/.test(advice + command));
+  // A replacement of a drive that works moves its data first.
+  expect(giving.map(({ subject, advice }) => `${subject}: ${advice.slice(0, 14)}`)).toEqual(["D: keep this disk", "D: keep this disk"]);
+  expect(warnings.join("\n")).not.toMatch(/holds all data|fragment|identity/);
+  expect(reasons.find(({ code }) => code === "drive-lost")?.command).toBe("cfs admin drive locate A");
+});
+
+test("drives that share a file system or a disk are a note, which says whether its failure is survived", () => {
+  type Place = Partial<HealthFacts["drives"][number]>;
+  const on = (kernelId: string, ...devices: string[]): Place => ({
+    disks: devices.map((device) => ({ device, kernelId, model: "", serial: "", goneMs: 0, health: null }) as Disk),
+  });
+  const notesOf = (places: Place[], facts: Partial<HealthFacts> = {}): string[] => {
+    const drives = places.map((place, at) => ({ ...onDisk(`${at}`, {}), path: `/${at}`, host: "h", disks: [], ...place }));
+    return judgeHealth({ ...well, ...facts, drives }).reasons.flatMap(({ code, text }) => (code === "disk-shared" ? text : []));
+  };
+  const [same, sda] = [{ fileSystem: 7 }, on("X", "/dev/sda")];
+  expect(notesOf([same, same, same], { servers: servers.slice(0, 1) })).toEqual([
+    "3 drives share a disk, so its failure can lose files: /0, /1, /2",
+  ]);
+  expect(notesOf([same, same, same])).toEqual(["3 drives of server 1 share a disk, so they would fail together: /0, /1, /2"]);
+  expect(
+    notesOf([
+      { ...same, ...sda },
+      { ...same, ...sda },
+      { ...sda, node: 2 },
+    ]),
+  ).toEqual(["3 drives of host h share a disk, so its failure can lose files: /0, /1, /2"]);
+  expect(notesOf([on("", "/dev/sda", "/dev/sdb"), on("", "/dev/sdb"), on("", "/dev/sdc")])).toEqual([expect.stringMatching(/: \/0, \/1$/)]);
+  expect(notesOf([same, { ...same, node: 2 }, { ...same, state: "DRIVE_FAILED" }])).toEqual([]);
+  expect(notesOf([on("", "/dev/vda"), { ...on("", "/dev/vda"), node: 2 }, sda, { ...sda, node: 3, host: "other" }])).toEqual([]);
+});
+
+test("a key is a warning only if no server opens it", () => {
+  const key = (name: string): LockedKey => ({ kind: "named", name, tenant: "" });
+  const subjectsOf = (...lists: LockedKey[][]): string[] => lockedKeyReasons(lists, "c").map(({ subject }) => subject);
+  expect(subjectsOf([key("a"), key("b")], [key("b")])).toEqual(["the key b"]);
+  expect(subjectsOf([key("a")], [])).toEqual([]);
+  const cut = Array.from({ length: lockedKeysMax }, (_, at) => key(`m${at}`));
+  expect(subjectsOf(cut, [key("a"), key("z")])).toEqual(["the key z"]);
+  expect(lockedKeyReasons([[{ ...key("a"), tenant: "t" }]], "c")[0]?.command).toBe("cfs admin kms import a --tenant t --key-file FILE");
 });

@@ -21,6 +21,9 @@ import { diskReasons } from "./disk-health.ts";
 import type { DiskFacts } from "./disk-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
 import type { NamedDrive, ReasonCode } from "./reasons.ts";
+import { withSafeAdvice } from "./safe-advice.ts";
+import { sharedDiskReasons } from "./shared-disks.ts";
+import type { PlacedDrive } from "./shared-disks.ts";
 import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
 import type { TenantFigures } from "./tenant-health.ts";
 import { workerReasons } from "./worker-health.ts";
@@ -29,11 +32,12 @@ import type { WorkerFacts } from "./worker-health.ts";
 export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts, "self" | "darkServers"> {
   readonly encryption?: readonly Pick<DriveEncryption, "state" | "keyIds">[];
   /** Drives of the cluster's table that hold data or should. */
-  readonly drives: readonly (DiskFacts & {
-    readonly reason: string;
-    readonly isFull?: boolean;
-    readonly isSlow?: boolean;
-  })[];
+  readonly drives: readonly (DiskFacts &
+    PlacedDrive & {
+      readonly reason: string;
+      readonly isFull?: boolean;
+      readonly isSlow?: boolean;
+    })[];
   readonly leftDrives?: readonly NamedDrive[];
   /** What the other servers that answer report about themselves. */
   readonly reports: readonly {
@@ -64,6 +68,7 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
   readonly siteReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
+  readonly keyReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   /** Of each server that serves. */
   readonly scrubs?: readonly Pick<ScrubFigures, "ageMs" | "isOverdue">[];
@@ -143,7 +148,7 @@ function criticalOf(facts: HealthFacts): Reason[] {
   if (unreadableBytes + doubtfulBytes > 0) {
     const what = unreadableBytes > 0 ? `${formatBytes(unreadableBytes)} of file data cannot be read` : "some file data may not be readable";
     const text = `${what}, because too many drives are missing`;
-    const advice = "bring back drives or servers; if they are lost for good, see docs/operating/disasters.md";
+    const advice = "keep all their disks, and bring back drives or servers; if they are lost for good, see docs/operating/disasters.md";
     found.push(reason("data-unreadable", text, { advice }));
   }
   if (!facts.layout) found.push(reasonOfLine("no-drive", "no drive is healthy, so nothing can be written; see: cfs admin drive list"));
@@ -159,7 +164,7 @@ function criticalOf(facts: HealthFacts): Reason[] {
     const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
     found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
   }
-  found.push(...ofLines("repair-failed", facts.repairProblems, "more fragments could not be repaired"));
+  found.push(...ofLines("repair-failed", facts.repairProblems, "more pieces of file data could not be repaired"));
   for (const { node, text, advice } of differenceTexts(facts.differingReplicas ?? []))
     found.push(reason("replica-differs", text, { subject: node, advice }));
   if (facts.damage.length > 0) {
@@ -179,9 +184,11 @@ function ofLines(code: ReasonCode, lines: readonly string[], rest: string): Reas
 export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
   return drives.flatMap((drive) => {
     const { driveId: subject, path, state, reason: why } = drive;
-    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${why === "" ? "" : `: ${why}`}${diskSuffix(drive.disks)}`;
+    // The error of a start names the file that it has missed.
+    const cause = why.replace(/ has no identity\.json: .*/, " is empty, or its disk is not mounted");
+    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${cause && `: ${cause}`}${diskSuffix(drive.disks)}`;
     const command = `cfs admin drive replace ${subject.slice(0, 8)} NEWDIR`;
-    const replace = `replace it: ${command}`;
+    const replace = `replace it: ${command}; keep the old disk until that has ended`;
     if (state === "DRIVE_SUSPECT")
       return [reason("drive-suspect", is("suspect"), { subject, command, advice: `new data avoids it; if this lasts, ${replace}` })];
     if (state !== "DRIVE_FAILED" && state !== "DRIVE_MISSING") return [];
@@ -206,12 +213,19 @@ function noPlaceReason({ unplacedFragments: count, servers, drives, drains }: He
   if (down.length > 0 && !isAnyGoing) {
     const numbers = down.map(({ number }) => number).join(", ");
     const [who, advice] = down.length === 1 ? [`server ${numbers} is`, "start it"] : [`servers ${numbers} are`, "start them"];
-    const text = `${counted(count, "fragment waits", "fragments wait")} for a drive while ${who} down`;
+    const text = `${counted(count, "piece of file data waits", "pieces of file data wait")} for a drive while ${who} down`;
     return reason("no-place", text, { advice, command: "cfs admin node list" });
   }
-  const lost = counted(count, "fragment is lost or has", "fragments are lost or have");
-  const text = `${lost} to move, and no drive can take ${count === 1 ? "it" : "them"}`;
+  const pieces = counted(count, "piece of file data has", "pieces of file data have");
+  const text = `${pieces} to be rebuilt or moved, and no drive can take ${count === 1 ? "it" : "them"}`;
   return reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` });
+}
+
+function noRedundancyReason({ drives }: HealthFacts): Reason {
+  if (drives.length <= 1)
+    return reason("no-redundancy", "one drive holds all data, without redundancy", { advice: "add a second one: cfs admin drive add DIR" });
+  const advice = `bring back or replace the drives that are out of service, or ${addDrive}`;
+  return reason("no-redundancy", "too few drives take new data, so it is stored without redundancy", { advice });
 }
 
 function lowSpaceReason(facts: HealthFacts): Reason {
@@ -241,13 +255,10 @@ function warningsOf(facts: HealthFacts): Reason[] {
     (drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives${diskSuffix(drive.disks)}`,
   );
   found.push(...ofLines("drive-full", fullLines, "more drives are full"));
-  if (facts.layout?.m === 0)
-    found.push(
-      reason("no-redundancy", "one drive holds all data, without redundancy", { advice: "add a second one: cfs admin drive add DIR" }),
-    );
+  if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
-    found.push(reason("repair-waits", `${counted(facts.repairQueued, "fragment waits", "fragments wait")} for repair`));
-  found.push(...scrubReasons(facts), ...(facts.numberReasons ?? []));
+    found.push(reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`));
+  found.push(...scrubReasons(facts), ...(facts.numberReasons ?? []), ...(facts.keyReasons ?? []));
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
@@ -268,6 +279,7 @@ function notesOf(facts: HealthFacts): Reason[] {
   if (soft > 0) found.push(reason("quota-soft", `${soft === 1 ? "1 quota is" : `${soft} quotas are`} above a soft limit`));
   found.push(...ofLines("tenant-full", nearlyFullLines(facts.tenants ?? []), "more tenants are nearly full"));
   found.push(...ofLines("tenant-no-quota", noQuotaLines(facts.tenants ?? []), "more tenants have no quota"));
+  found.push(...sharedDiskReasons(facts.drives, facts));
   if (facts.layout?.m === 1 && !facts.isCodeChosen) {
     const text = `new data is stored ${facts.layout.k}+1: it survives the loss of one drive`;
     found.push(reason("one-parity", text, { advice: "with six drives it would survive the loss of two" }));
@@ -298,10 +310,8 @@ function notesOf(facts: HealthFacts): Reason[] {
         advice: "see: cfs admin encryption status",
       }),
     );
-  if (facts.reencodeWaiting > 0)
-    found.push(
-      reason("reencoding", `${counted(facts.reencodeWaiting, "segment waits", "segments wait")} to be re-encoded to full redundancy`),
-    );
+  const waiting = counted(facts.reencodeWaiting, "piece of file data waits", "pieces of file data wait");
+  if (facts.reencodeWaiting > 0) found.push(reason("reencoding", `${waiting} to be re-encoded to full redundancy`));
   for (const [text, servers] of Map.groupBy(facts.slowIo, ({ text }) => text)) {
     const subject = servers.map(({ node }) => node).join(", ");
     const who = servers.length === 1 ? `server ${subject} has` : `servers ${subject} have`;
@@ -329,5 +339,5 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...epochReasons,
     ...storageReasons,
   ];
-  return healthOf(withCauses([...found, ...domainReasons(found, facts)], facts));
+  return healthOf(withCauses(withSafeAdvice([...found, ...domainReasons(found, facts)], facts), facts));
 }

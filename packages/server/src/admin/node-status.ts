@@ -14,6 +14,7 @@ import type { JsonObject } from "@cfs/rpc";
 import { isChildSession } from "@cfs/session/server";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
+import { frontEndsOf } from "../fleet/front-ends.ts";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
@@ -24,6 +25,7 @@ import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived, lonePayload } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
+import { lockedKeyReasons } from "./key-health.ts";
 import { memoryDetails } from "./memory-details.ts";
 import type { MemoryParts } from "./memory-details.ts";
 import { numberReasons, numberShares } from "./number-health.ts";
@@ -75,6 +77,7 @@ export interface NodeStatusOptions {
 
 /** Nobody who asks waits longer for figures of drives that may hang: the last ones do. */
 const measureWaitMs = 1_000;
+const scrubHint = "cfs admin scrub names the files";
 
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
@@ -95,8 +98,9 @@ export class NodeStatus {
 
   async report(isPoll?: boolean): Promise<Omit<StatusReply, "waits" | "trend">> {
     await this.refresh(isPoll);
-    const { engine, drives } = this.#parts;
+    const { engine, drives, clock } = this.#parts;
     const usage = engine.overview.usage;
+    const connected = engine.sessions.sessions.filter(({ isConnected }) => isConnected);
     const health = this.health();
     return {
       clusterId: this.#options.clusterId,
@@ -106,7 +110,8 @@ export class NodeStatus {
       capacityBytes: usage.segmentLiveBytes + usage.journalLiveBytes + engine.cost.freeBytes,
       ...this.fileSpace,
       atRiskBytes: usage.journalLiveBytes,
-      connections: engine.sessions.sessions.filter(({ isConnected }) => isConnected).length,
+      connections: connected.length,
+      gatewayCount: frontEndsOf(connected, engine.sessions.watched, clock.monotonicMs()).filter(({ gateway }) => gateway !== null).length,
       drives: drives.members,
       warnings: health.warnings,
       verdict: this.#verdict(health),
@@ -173,12 +178,15 @@ export class NodeStatus {
     const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === engine.table.records[index]?.id) ?? null;
     // Drives on one file system have one ballast between them.
     const withBallast = new Set(report.drives.filter((room) => (driveOf(room.drive)?.ballast.bytes ?? 0) > 0).map(({ device }) => device));
+    const fileSystems = new Map(report.drives.map(({ drive, device }) => [drive, device]));
     return judgeHealth({
       ...this.#clusterFacts(),
       leftDrives,
       collectorReasons: collectorReasons(reports.disks.all, drives),
       drives: drives.map((drive) => ({
         ...drive,
+        fileSystem: fileSystems.get(drive.index),
+        host: reports.disks.of(drive.node)?.host,
         isFull: engine.table.isFull(drive.index),
         isSlow: summaries.some(({ slowDrives }) => slowDrives.includes(drive.index)),
       })),
@@ -212,10 +220,7 @@ export class NodeStatus {
       unplacedFragments: engine.overview.census.unplacedFragments,
       repairProblems: summaries
         .flatMap(({ problems }) => problems)
-        .map(
-          ({ segment, fragment, reason }) =>
-            `fragment ${fragment} of segment ${segment} could not be repaired: ${reason}; cfs admin scrub names the files`,
-        ),
+        .map(({ segment, fragment, reason }) => `file data (piece ${segment}.${fragment}) could not be repaired: ${reason}; ${scrubHint}`),
       damage: summaries.flatMap(({ contradictions }) => contradictions),
       stateCopies,
       stateCopiesWanted,
@@ -234,14 +239,16 @@ export class NodeStatus {
     });
   }
 
-  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site"}Reasons`> {
-    const { time, upgrade, notices, sites } = this.#parts;
+  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site" | "key"}Reasons`> {
+    const { time, upgrade, notices, sites, reports } = this.#parts;
+    const lockedKeys = reports.nodes.map((node) => reports.of(node)?.lockedKeys ?? []);
     return {
       epochReasons: epochReasons(this.epochs),
       timeReasons: timeReasons(time.report),
       upgradeReasons: upgradeReasons(upgrade.report),
       noticeReasons: notices.reasons,
       siteReasons: sites.reasons,
+      keyReasons: lockedKeyReasons(lockedKeys, this.#options.clusterId),
     };
   }
 

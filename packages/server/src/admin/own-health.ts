@@ -13,6 +13,7 @@ import { diskReasons } from "./disk-health.ts";
 import { driveReasons, healthOf } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
+import { withSafeAdvice } from "./safe-advice.ts";
 import { workerReasons } from "./worker-health.ts";
 
 export interface OwnFacts {
@@ -57,7 +58,8 @@ export function ownHealth({ self, lostMajority, obstacle, hasCoordinator, nodes,
   const advice = "see: cfs admin node list";
   const first =
     lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
-  return healthOf(withCauses([obstacle ?? first, ...down, ...own], { self, drives, servers: [], voters: [] }));
+  const all = withSafeAdvice([obstacle ?? first, ...down, ...own], { drives, servers: nodes() });
+  return healthOf(withCauses(all, { self, drives, servers: [], voters: [] }));
 }
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;

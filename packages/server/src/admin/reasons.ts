@@ -46,7 +46,8 @@ export type ReasonCode =
   | "server-overloaded" | "mixed-releases" | "in-epochs" | "upgrade-unfinished" | "upgrade-held"
   | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
-  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
+  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft"
+  | "key-locked" | "disk-shared";
 
 /** With one of these, a server that judges by itself says that nobody serves. */
 export const outageCodes: readonly ReasonCode[] = ["voters-wait", "logs-contradict", "no-majority", "no-coordinator"];
@@ -156,7 +157,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "drive-retired": { level: "note", page: "disks.md#find-the-disk", command: disks },
   "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },
   "space-low": { level: "warning", page: full, command: add, story: unless(lasting("the drives are not nearly full any more"), "space-full") },
-  "data-degraded": { level: "warning", page: fails, command: drives, story: unless(lasting("no file data lacks fragments any more"), "data-unreadable") },
+  "data-degraded": { level: "warning", page: fails, command: drives, story: unless(lasting("no file data lacks redundancy any more"), "data-unreadable") },
   "data-at-risk": { level: "warning", page: mayFail, command: nodes, story: atRisk },
   "no-spare-server": { level: "warning", page: mayFail, command: nodes },
   "no-redundancy": { level: "warning", page: redundancy, command: add },
@@ -164,9 +165,10 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "repair-waits": { level: "warning", page: check, command: "cfs admin workers" },
   "numbers-low": { level: "warning", page: "limits.md#numbers-that-end", command: "cfs sync --help" },
   "scrub-overdue": { level: "warning", page: "drives.md#the-automatic-scrub", command: scrub, story: lasting("the scrub is not behind any more") },
-  "no-place": { level: "warning", page: fails, command: add, story: lasting("all fragments have a place again") },
+  "no-place": { level: "warning", page: fails, command: add, story: lasting("all file data has a place again") },
   "state-copies": { level: "warning", page: fails, command: drives },
   "no-issuer": { level: "warning", page: "security.md#back-up-the-authority", command: nodes, story: lasting("a server can issue certificates again") },
+  "key-locked": { level: "warning", page: "security.md#keys-that-no-server-opens", command: "", story: lasting("% is not locked any more") },
   "worker-stopped": { level: "warning", page: "workers.md#after-a-defect", command: "cfs admin workers", story: sudden("the worker % is not stopped any more") },
   "worker-stuck": { level: "warning", page: "workers.md#stuck-work", command: "cfs admin workers", story: unless(lasting("the worker % is not stuck any more"), "shards-dark") },
   "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
@@ -205,6 +207,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "drive-slow": { level: "note", page: fails, command: drives },
   "mount-detour": { level: "note", page: "servers.md#a-mount-does-not-reach-one-server", command: "cfs admin client list", story: lasting("all mounts reach server % directly again") },
   "mount-silent": { level: "note", page: "outages.md#a-machine-that-will-not-come-back", command: "cfs admin client list", story: sudden(mountEnd) },
+  "disk-shared": { level: "note", page: "drives.md#drives-that-share-a-disk", command: disks },
   "one-parity": { level: "note", page: redundancy, command: "" },
   "reencoding": { level: "note", page: redundancy, command: "" },
   "reencoding-waits": { level: "note", page: full, command: add, story: lasting("re-encoding does not wait for space any more") },

@@ -24,7 +24,7 @@ const sealedPattern = /^([0-9a-f]{16}):([\w-]{1,64}):([A-Za-z0-9+/]{80})$/;
 const nonceBytes = 12;
 const tagBytes = 16;
 
-class Seals {
+export class Seals {
   readonly #place: SecretPlace;
   /** Each one takes a tenth of a second. */
   readonly #derived: RecentMap<string, Buffer> = new RecentMap(64);
@@ -45,7 +45,8 @@ class Seals {
     return `${id}:${clusterId}:${Buffer.concat([nonce, cipher.update(secret, "hex"), cipher.final(), cipher.getAuthTag()]).toString("base64")}`;
   }
 
-  #open(sealed: string, authoritySecret: string): string {
+  /** Empty if this secret has not sealed it. */
+  open(sealed: string, authoritySecret: string): string {
     const [, id, clusterId = "", text = ""] = sealedPattern.exec(sealed) ?? [];
     if (id === undefined) return "";
     const bytes = Buffer.from(text, "base64");
@@ -64,7 +65,7 @@ class Seals {
     return keys.map((key) => ({
       ...key,
       versions: key.versions.map(({ id, sealed }) => {
-        const secret = known.reduceRight((found, one) => found || this.#open(sealed, one), "");
+        const secret = known.reduceRight((found, one) => found || this.open(sealed, one), "");
         return { id, isLocked: secret === "", secret: showsSecrets ? secret : "", sealed: "" };
       }),
     }));

@@ -43,7 +43,7 @@ export function differenceTexts(replicas: readonly DifferingReplica[]): Differen
     const shards = own.map(({ shard }) => shard).toSorted((one, other) => one - other);
     const more = shards.length > shardsShown ? ` and ${shards.length - shardsShown} more` : "";
     const what = `the metadata of shard${shards.length > 1 ? "s" : ""} ${shards.slice(0, shardsShown).join(", ")}${more} on server ${node}`;
-    const cure = `stop server ${node}, let it join again with empty drives, and run: cfs admin node remove ${node}`;
+    const cure = `stop server ${node}, keep its old data until all is rebuilt, let it join again with empty drives, and run: cfs admin node remove ${node}`;
     if (own.some(({ isOutvoted }) => isOutvoted)) return { node, text: `${what} differs from that on most servers`, advice: cure };
     const advice = `start all servers, and run cfs admin scrub and cfs fsck; if only this finding stays, ${cure}`;
     return { node, text: `${what} differs from that on another server, and no majority shows which is right`, advice };

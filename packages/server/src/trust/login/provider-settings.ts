@@ -21,6 +21,20 @@ const originTimeoutMs = 3_000;
 
 const connectionOf = (provider: LoginProvider): string => JSON.stringify({ ...provider, mappings: [] });
 
+/** Undefined if none of the secrets has sealed it. */
+export function openClientSecret(sealedSecret: string, secrets: readonly string[]): string | undefined {
+  const sealed = parseSealedKey(sealedSecret);
+  if (sealed === null) return "";
+  const open = (secret: string): string[] => {
+    try {
+      return [openKey(sealed, secret, secretPurpose)];
+    } catch {
+      return [];
+    }
+  };
+  return secrets.flatMap(open)[0];
+}
+
 export class ProviderSettings {
   /** Of the dashboard of this server; null without one. */
   origin: string | null = null;
@@ -51,18 +65,10 @@ export class ProviderSettings {
   }
 
   async #secretOf({ sealedSecret }: LoginProvider): Promise<string> {
-    const sealed = sealedSecret === "" ? null : parseSealedKey(sealedSecret);
-    if (sealed === null) return "";
+    if (sealedSecret === "") return "";
     const secrets = await readSecrets(this.#parts.place);
     const attempt = JSON.stringify([sealedSecret, secrets]);
-    const open = (secret: string): string[] => {
-      try {
-        return [openKey(sealed, secret, secretPurpose)];
-      } catch {
-        return [];
-      }
-    };
-    if (this.#opened?.attempt !== attempt) this.#opened = { attempt, secret: secrets.flatMap(open)[0] };
+    if (this.#opened?.attempt !== attempt) this.#opened = { attempt, secret: openClientSecret(sealedSecret, secrets) };
     if (this.#opened.secret !== undefined) return this.#opened.secret;
     const next = "use another server, give this one the authority.secret, or repeat: cfs admin login-provider set";
     throw new CfsError("NO_KEY", "this server cannot open the client secret for the login provider", { details: { next } });
