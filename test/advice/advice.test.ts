@@ -46,7 +46,9 @@ test.skipIf(whySkipped("advice") !== null).each(beds)("$name", { timeout: 900_00
   const loops: TestDrive[] = [];
   vi.stubEnv("CFS_DISKS_ROOT", disks.root);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const prepare = async ({ data, logPath }: TestNode): Promise<void> => {
+  const prepare = async (node: TestNode): Promise<void> => {
+    const { data, logPath, number } = node;
+    if (nodes > 1) node.flags = ["--label", `rack=r${number % 3}`];
     vi.stubEnv("HOME", dirname(logPath));
     for (const [index, path] of data.entries()) {
       if (stories === diskStories) disks.add(path, { serial: `DISK${index}` });
@@ -62,7 +64,6 @@ test.skipIf(whySkipped("advice") !== null).each(beds)("$name", { timeout: 900_00
       try {
         await run(follower, { disks, loops });
         await follower.endsHealthy();
-        console.log("DONE", name);
       } catch (cause) {
         throw new Error(`${name}: ${String(cause)}`, { cause });
       }

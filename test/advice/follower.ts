@@ -48,7 +48,7 @@ export class Follower {
   }
 
   /** Runs `next`, with values for its words in capitals. Returns what it has printed. */
-  async follow({ head }: Advice, values: Readonly<Record<string, string>> = {}): Promise<string> {
+  async follow({ head }: Pick<Advice, "head">, values: Readonly<Record<string, string>> = {}): Promise<string> {
     const line = head.command.replace(/^cfs /, "").replaceAll(/\b[A-Z]{3,}\b/g, (word) => values[word] ?? word);
     const { code, stdout, stderr } = await this.operator.cfs(line);
     // A command that only shows something ends with 3 while the trouble lasts.

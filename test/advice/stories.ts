@@ -1,12 +1,13 @@
 /** Each story causes a trouble in a healthy cluster, and does what the status says. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { problemsOf } from "@cfs/api";
 import { seededRandom } from "@cfs/storage";
-import { TestDrive } from "@cfs/testkit";
+import { sourceArguments, TestDrive } from "@cfs/testkit";
 import type { FakeDisks, TestNode } from "@cfs/testkit";
 import { expect } from "vitest";
 import type { ReasonCode } from "../../packages/server/src/admin/reasons.ts";
@@ -164,21 +165,30 @@ export const settingStories: Readonly<Record<string, Story>> = {
     await operator.must("admin discard /old --yes");
     const advice = await follower.advice("discard-waits");
     expect(await follower.follow(advice)).toContain("discarder");
-    await operator.must(`admin retention release ${/\/\.cfs-draft\S*held/.exec(advice.screen)?.[0]}`);
+    await operator.must(`admin retention release ${/\/\.cfs-draft\S*?(?= still)/.exec(advice.screen)?.[0]}/held`);
     await expect.poll(async () => (await operator.status()).health.level, patiently).toBe("ok");
+  }),
+  "a worker is started after its defect": story(["worker-stopped"], async (follower) => {
+    const [{ operator }, node] = [follower, follower.operator.node(1)];
+    const [{ program }, switchPath] = [node, join(operator.cluster.base, "defect")];
+    await node.end("SIGTERM");
+    await writeFile(switchPath, "packer");
+    node.program = [`--import=${new URL("../cluster/planted-defects.ts", import.meta.url).href}`, ...sourceArguments([])];
+    await node.start(["start"], { ...operator.cluster.environment, CFS_DEFECT: switchPath });
+    const writing = operator.write("beside-the-defect", 0);
+    await expect.poll(() => node.isRunning, patiently).toBe(false);
+    node.program = program;
+    await Promise.all([operator.cluster.restart(node), writing]);
+    const list = await follower.follow(await follower.advice("worker-stopped"));
+    await operator.must(/cfs (admin workers --start \w+)/.exec(list)?.[1] ?? expect.unreachable(list));
   }),
 };
 
 /** Until the file system refuses. */
-async function fill(path: string): Promise<void> {
-  await using file = await open(path, "w");
-  const block = randomBytes(4 << 20);
-  const write = async (): Promise<void> => {
-    await file.writeFile(block);
-    await file.sync();
-  };
+async function fill(path: string, blockBytes: number = 4 << 20): Promise<void> {
+  const block = randomBytes(blockBytes);
   await expect(async () => {
-    for (;;) await write();
+    for (;;) await writeFile(path, block, { flag: "a", flush: true });
   }).rejects.toThrow("ENOSPC");
 }
 
@@ -195,18 +205,30 @@ export const spaceStories: Readonly<Record<string, Story>> = {
     expect((await follower.advice("reserve-used")).screen).toContain("remove files of other programs");
     await rm(other);
   }),
-  "full drives get more drives beside them": story(["space-full"], async (follower) => {
+  "full drives get more drives beside them": story(["space-low", "space-full"], async (follower) => {
     const { operator } = follower;
-    await fill(join(operator.mount.path, "filler")).catch((failure: unknown) => expect(String(failure)).toContain("ENOSPC"));
+    await fill(join(operator.mount.path, "filler"));
+    await follower.advice("space-low");
+    let count = 0;
+    const topUp = async (): Promise<string> => {
+      await fill(join(operator.mount.path, `rest${count++}`), 64 << 10);
+      return (await operator.status()).text;
+    };
+    await expect.poll(topUp, { ...patiently, timeout: 30_000 }).toContain("writes return ENOSPC");
     await follower.advice("space-full");
-    for (let step = 0; ; step++) {
-      const code = (await follower.reasons()).find(({ level }) => level !== "note")?.code as ReasonCode | undefined;
-      if (code === undefined) break;
-      const advice = await follower.advice(code);
-      expect(step, advice.screen).toBeLessThan(6);
-      console.log(advice.screen);
-      await follower.follow(advice, { DIR: (await TestDrive.make(operator.cluster.base, `more${step}`, "tmpfs", 512 << 20)).path });
-    }
+    // One new drive may not be enough for a stripe, and the troubles change while data moves.
+    const step = async (): Promise<string[]> => {
+      const heads = problemsOf(await follower.reasons()).flatMap(({ level, head }) => (level === "note" ? [] : head));
+      for (const head of heads.slice(0, 1)) {
+        const drive = head.command.endsWith("DIR")
+          ? await TestDrive.make(operator.cluster.base, `more${count++}`, "tmpfs", 512 << 20)
+          : null;
+        await follower.follow({ head }, { DIR: drive?.path ?? "" });
+      }
+      return heads.map(({ text }) => text);
+    };
+    await expect.poll(step, patiently).toEqual([]);
+    expect((await pathsOf(follower)).length).toBeLessThanOrEqual(6);
     await operator.write("afterwards", 8);
   }),
 };
@@ -221,7 +243,7 @@ async function startDown(follower: Follower, advice: Advice): Promise<void> {
   await Promise.all(numbers.map((number) => operator.cluster.restart(operator.node(number))));
 }
 
-/** Three servers with two drives each. */
+/** Three servers with two drives each, in three racks. Those that join follow in turn. */
 export const clusterStories: Readonly<Record<string, Story>> = {
   "a server is started again": story(["server-down", "no-spare-server", "data-at-risk"], async (follower) => {
     await kill([follower.operator.node(1)]);
@@ -252,5 +274,12 @@ export const clusterStories: Readonly<Record<string, Story>> = {
     await operator.until(/give it up/);
     const { screen } = await follower.advice("server-down");
     await operator.must(/give it up: cfs ([^;]*)/.exec(screen)?.[1] ?? "");
+  }),
+  "a rack is started again": story(["domain-down"], async (follower) => {
+    const { operator } = follower;
+    const fifth = await operator.cluster.join(operator.node(3));
+    await operator.settled(({ protection }) => protection.domains > 0);
+    await kill([operator.node(2), fifth]);
+    await startDown(follower, await follower.advice("domain-down"));
   }),
 };

@@ -159,7 +159,7 @@ function criticalOf(facts: HealthFacts): Reason[] {
   for (const { path, driveId, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
     // Writes of cfs end where the reserve begins: this is the work of others, as a rule.
     if (hasBallast || freeBytes >= reserveBytes) continue;
-    const [left, wanted] = [freeBytes, reserveBytes].map((bytes) => `${Math.floor(bytes / (1 << 20))} MiB`);
+    const [left, wanted] = [`${Math.floor(freeBytes / (1 << 20))} MiB`, `${Math.ceil(reserveBytes / (1 << 20))} MiB`];
     const disk = diskSuffix(facts.drives.find((one) => one.driveId === driveId)?.disks);
     const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
     found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
