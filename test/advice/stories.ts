@@ -1,4 +1,5 @@
 /** Each story causes a trouble in a healthy cluster, and does what the status says. */
+// oxlint-disable vitest/no-standalone-expect -- advice.test.ts runs each story inside a test
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
@@ -196,8 +197,11 @@ async function fill(path: string, blockBytes: number = 4 << 20): Promise<void> {
 export const spaceStories: Readonly<Record<string, Story>> = {
   "frozen drives are thawed": story(["drives-silent"], async (follower, { loops }) => {
     await Promise.all(loops.map((drive) => drive.freeze()));
-    const { screen } = await follower.advice("drives-silent").finally(() => Promise.all(loops.map((drive) => drive.thaw())));
-    expect(screen).toContain("a frozen file system");
+    try {
+      expect((await follower.advice("drives-silent")).screen).toContain("a frozen file system");
+    } finally {
+      await Promise.all(loops.map((drive) => drive.thaw()));
+    }
   }),
   "the files of another program are removed": story(["reserve-used"], async (follower, { loops }) => {
     const other = join(loops[0]?.path ?? "", "other");
@@ -207,8 +211,15 @@ export const spaceStories: Readonly<Record<string, Story>> = {
   }),
   "full drives get more drives beside them": story(["space-low", "space-full"], async (follower) => {
     const { operator } = follower;
-    await fill(join(operator.mount.path, "filler"));
+    const filler = join(operator.mount.path, "filler");
+    const grow = async (): Promise<string[]> => {
+      await writeFile(filler, randomBytes(16 << 20), { flag: "a", flush: true });
+      await operator.status();
+      return (await follower.reasons()).map(({ code }) => code);
+    };
+    await expect.poll(grow, { ...patiently, interval: 1 }).toContain("space-low");
     await follower.advice("space-low");
+    await fill(filler);
     let count = 0;
     const topUp = async (): Promise<string> => {
       await fill(join(operator.mount.path, `rest${count++}`), 64 << 10);

@@ -170,10 +170,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   let trust: NodeTrust | null = null;
   const catalog = openCatalog(stack, { clock, logger }, drives, options);
   const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
-  const loopWatch = stack.use(new LoopWatch({ clock: machineClock, logger, cpuMs: ownCpuMs }));
-  let locked: LockedKeys | null = null;
-  const reads = openDirectReads(stack, machine, { ...options, ...memory, connectionsMax });
-  const parts = { ...machine, ...memory, ...reads, time, loopWatch, lockedKeys: () => locked?.list ?? [] };
+  const looks = openLooks(stack, machine, options);
+  const parts = { ...machine, ...memory, time, ...looks, ...openDirectReads(stack, machine, { ...options, ...memory, connectionsMax }) };
   const opening = Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   const node = await damage.of(opening, store);
   atStop("this node", () => node.close());
@@ -192,8 +190,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
   stack.defer(watchMembers(node.memberView, options.seeds ?? [], (reason) => onFailed(reason)));
   failedEarly.signal.throwIfAborted();
-  locked = stack.use(new LockedKeys({ clock, logger, book: () => node.trustLog.book }, secretPlaceOf(parts, options)));
-  watchThisProcess(stack, parts, options);
+  watchThisProcess(stack, node, parts, options);
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
@@ -221,6 +218,16 @@ async function openIo(
   const io = new AbandonableIo(keys.io);
   logger.info("disk access", { by: io.description, isEncrypted: keys.isOn });
   return { io, keys };
+}
+
+/** What this server finds out about itself, for its report. */
+function openLooks(
+  stack: AsyncDisposableStack,
+  parts: Pick<NodeParts, "clock" | "machineClock" | "logger" | "drives">,
+  options: ServerOptions,
+): Pick<NodeParts, "loopWatch" | "lockedKeys"> {
+  const loopWatch = stack.use(new LoopWatch({ clock: parts.machineClock, logger: parts.logger, cpuMs: ownCpuMs }));
+  return { loopWatch, lockedKeys: new LockedKeys(parts, secretPlaceOf(parts, options)) };
 }
 
 function openDirectReads(
@@ -263,7 +270,10 @@ interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" |
   readonly onShutdown: () => void;
 }
 
-function secretPlaceOf({ drives }: NodeParts, { home, authoritySecret }: Pick<ListenOptions, "home" | "authoritySecret">): SecretPlace {
+function secretPlaceOf(
+  { drives }: Pick<NodeParts, "drives">,
+  { home, authoritySecret }: Pick<ListenOptions, "home" | "authoritySecret">,
+): SecretPlace {
   return { home, clusterId: drives.clusterId, file: authoritySecret };
 }
 
@@ -332,7 +342,9 @@ export async function checkMachine(options: ServerOptions): Promise<number> {
   return connectionsMax;
 }
 
-function watchThisProcess(stack: AsyncDisposableStack, { clock, logger, loopWatch }: NodeParts, { index }: ServerOptions): void {
+function watchThisProcess(stack: AsyncDisposableStack, node: Node, parts: NodeParts, { index }: ServerOptions): void {
+  const { clock, logger, loopWatch, lockedKeys } = parts;
+  stack.defer(lockedKeys.watch(() => node.trustLog.book));
   const resources = { memoryBytes: usableMemoryBytes(), cores: cgroupCores(), indexBytes: index?.memoryBytes ?? 0 };
   for (const { message, next } of resourceWarnings(resources)) logger.warn(message, { next });
   loopWatch.start();

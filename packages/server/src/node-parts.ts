@@ -1,5 +1,4 @@
 /** What the start of a server has opened and decided before its node begins. */
-import type { LockedKey } from "@cfs/api";
 import type { Catalog } from "@cfs/catalog";
 import type { ClusterTime } from "@cfs/cluster";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
@@ -11,6 +10,7 @@ import type { LoopWatch } from "./insight/loop-watch.ts";
 import type { NoticeOptions } from "./notices/open-notices.ts";
 import type { ServerMemory } from "./server-memory.ts";
 import type { ServiceOptions } from "./service.ts";
+import type { LockedKeys } from "./trust/locked-keys.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 
 export interface NodeParts extends Omit<ServerMemory, "spareFiles"> {
@@ -35,8 +35,7 @@ export interface NodeParts extends Omit<ServerMemory, "spareFiles"> {
   readonly blockThreads: BlockThreads;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
-  /** Those that this server cannot open. */
-  readonly lockedKeys: () => readonly LockedKey[];
+  readonly lockedKeys: LockedKeys;
 }
 
 export interface NodeOptions extends Omit<ServiceOptions, "home">, NoticeOptions {

@@ -27,7 +27,7 @@ export interface OwnReportParts {
   readonly log: Pick<FileGroupLog, "spareBytes">;
   readonly store: Pick<MirroredKv, "directories">;
   readonly isAuthorityLocked: () => boolean;
-  readonly lockedKeys: () => ReportReply["lockedKeys"];
+  readonly lockedKeys: { readonly list: ReportReply["lockedKeys"] };
   readonly choice: TransportChoice;
   readonly relayed: () => readonly RelayReport[];
   readonly blockThreads: { readonly slowIo: string };
@@ -67,7 +67,7 @@ export class OwnReport {
       journalCopies: driveSet.copies.journalCopies,
       silentMs: Math.round(driveSet.silentMs ?? 0),
       isAuthorityLocked: this.#parts.isAuthorityLocked(),
-      lockedKeys: this.#parts.lockedKeys(),
+      lockedKeys: this.#parts.lockedKeys.list,
       connections: [],
       connectionCount: this.#parts.choice.accepted.size,
       relayed: this.#parts.relayed(),

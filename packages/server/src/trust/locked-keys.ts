@@ -16,7 +16,6 @@ import { Seals } from "./kms-secrets.ts";
 import { openClientSecret } from "./login/provider-settings.ts";
 
 export interface LockedKeysParts {
-  readonly book: () => TrustBook;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -30,7 +29,6 @@ export class LockedKeys {
   readonly #place: SecretPlace;
   readonly #seals: Seals;
   readonly #sealingKeys: SealingKeys;
-  readonly #looks: Periodic;
   /** By sealed text, for these secrets: some attempts take a tenth of a second. */
   #tried = { secrets: "", opens: new Map<string, boolean>() };
 
@@ -39,12 +37,16 @@ export class LockedKeys {
     this.#place = place;
     this.#seals = new Seals(place);
     this.#sealingKeys = new SealingKeys(place);
-    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "checking the keys failed" }, () => this.#look());
-    this.#looks.start(0);
   }
 
-  async #look(): Promise<void> {
-    const book = this.#parts.book();
+  /** The result ends the looks. */
+  watch(book: () => TrustBook): () => Promise<void> {
+    const looks = new Periodic(this.#parts, { intervalMs: lookMs, failure: "checking the keys failed" }, () => this.#look(book()));
+    looks.start(0);
+    return () => looks.close();
+  }
+
+  async #look(book: TrustBook): Promise<void> {
     // Nobody reads with a disabled key, so to disable a lost one ends its warning.
     const named = sealedNamedKeys(book).filter(({ isDisabled }) => !isDisabled);
     const [access, login] = [[...book.accessKeys.values()], book.people.provider?.sealedSecret ?? ""];
@@ -65,9 +67,5 @@ export class LockedKeys {
       found.push({ kind: "login", name: "", tenant: "" });
     this.#tried = { secrets: secrets.join("\n"), opens };
     this.list = found.toSorted((one, other) => (placeOfKey(one) < placeOfKey(other) ? -1 : 1)).slice(0, lockedKeysMax);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#looks.close();
   }
 }
