@@ -1,4 +1,5 @@
 /** Somebody who knows nothing but what `cfs admin status` prints, and does what it says. */
+// oxlint-disable vitest/no-standalone-expect -- its methods run inside a test
 import { mkdir, mkdtemp, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService, problemsOf } from "@cfs/api";
