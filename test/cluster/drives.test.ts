@@ -72,7 +72,7 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     for (let count = 0; count < 20; count++) await operator.write(`more${count}`, 2);
     await flipDrive(twoMore, (name) => name.endsWith(".cfs") && name.startsWith("segments"), 200, seededRandom(1));
     await operator.must("admin scrub");
-    await operator.until(/n2d2\) of server 2 is suspect: 16 or more pieces of its data were damaged/);
+    await operator.until(/n2d2\) of server 2 is suspect: 16 or more pieces of files on it were damaged/);
     await rename(twoMore, `${twoMore}.gone`);
     await operator.until(/n2d2\) of server 2 is failed/);
     expect(await operator.must(`admin drive replace ${twoMore} ${fresh}`)).toContain("all data is redundant again");

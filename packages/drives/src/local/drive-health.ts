@@ -45,13 +45,13 @@ export class DriveHealth {
     const recent = (times: readonly number[]): number => times.filter((atMs) => nowMs - atMs < windowMs).length;
     const within = `within ${windowMs / 60_000} minutes`;
     if (recent(this.#readErrorsMs) >= failedErrors)
-      return { state: "failed", reason: `it could not read ${failedErrors} pieces of data ${within}` };
+      return { state: "failed", reason: `it could not read ${failedErrors} pieces of files ${within}` };
     if (this.#slow !== null && this.#slow.count >= suspectProbes) {
       const state = nowMs - this.#slow.sinceMs >= failedSlowMs ? "failed" : "suspect";
       return { state, reason: `it needs ${Math.round(this.#slow.lastMs)} ms to write and read one block` };
     }
     if (recent(this.#errorsMs) >= suspectErrors)
-      return { state: "suspect", reason: `${suspectErrors} or more pieces of its data were damaged ${within}` };
+      return { state: "suspect", reason: `${suspectErrors} or more pieces of files on it were damaged ${within}` };
     return { state: "ok", reason: "" };
   }
 }
