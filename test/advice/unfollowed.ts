@@ -14,6 +14,7 @@ const codesByNeed: Readonly<Record<string, readonly ReasonCode[]>> = {
   ],
   "a server that ends while it still answers": ["no-drive", "server-stopped"],
   "damage beyond the parity, or in the metadata": ["repair-failed", "state-damaged", "replica-differs", "logs-contradict", "voters-wait"],
+  "a disk whose SMART values change": ["drive-degrading"],
   "a planted defect": ["worker-stuck"],
   "a server that is half dead": ["server-silent", "server-loses-packets", "server-overloaded", "latency-missed"],
   "more servers, or certificates": ["shards-dark", "no-issuer"],

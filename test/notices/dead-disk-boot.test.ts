@@ -79,6 +79,7 @@ test.skipIf(isSkipped)("a server waits for its disks, starts without one, and se
     await expect.poll(texts, patiently).toMatch(/^warning: drive .* is missing/m);
     await expect.poll(texts, patiently).toContain("ended: server 1 is back");
     expect(mail.mails.at(-1)?.text).toContain(`Host: ${hostname()}\nFiles: all files are readable\nMay fail now: `);
+    expect(texts()).not.toMatch(/fragment|identity\.json/);
     expect(readdirSync(first)).toEqual([]);
 
     await node.end("SIGKILL");
