@@ -125,9 +125,10 @@ test.each(["sends too little", "closes"] as const)("a node that %s costs no byte
 
 const allSockets = [undefined, "epoll", "zeroCopy"] as const;
 
-test.each(allSockets)("pushes arrive whole, and come back from a node that does not read (%s)", patiently, async (sockets) => {
+test.each(allSockets)("pushes arrive whole, and come back from a node that does not read (%s)", async (sockets) => {
   await using bed = await ThreadBed.open(4, { sockets });
   const [links, node] = [new BlockLinks(bed.linkParts), bed.nodes[0] as BedNode];
+  await using _links = { [Symbol.asyncDispose]: () => links.close() };
   const fragmentOf = (number: number): Uint8Array => random.subarray(number, number + (number % 3 === 0 ? 5_000 : 2 * mebi));
   let count = 0;
   const push = (): Promise<void> =>
@@ -142,7 +143,7 @@ test.each(allSockets)("pushes arrive whole, and come back from a node that does 
 
   for (const connection of node.connections) connection.pause();
   vi.spyOn(node.connections, "push").mockImplementation((connection) => (queueMicrotask(() => connection.pause()), 0));
-  await Promise.all(Array.from({ length: 150 }, push));
-  await expect.poll(() => bed.threads.connectionCount, patiently).toBe(0);
-  await links.close();
+  let waitingCount = 150;
+  for (let at = 0; at < 150; at++) void push().then(() => waitingCount--);
+  await expect.poll(() => [waitingCount, bed.threads.connectionCount], patiently).toEqual([0, 0]);
 });
