@@ -79,10 +79,11 @@ test.each([
 
 test("a guess that only looks runs, and says what it is", async () => {
   const server = `127.0.0.1:${await freePort()}`;
-  expect(await cfs(`df --server ${server}`)).toEqual({
-    code: 1,
-    text: expect.stringMatching(/^cfs: this is: cfs admin space\ncfs: UNREACHABLE/) as unknown,
-  });
+  for (const line of ["df", "df -h", "free -h"])
+    expect(await cfs(`${line} --server ${server}`), line).toEqual({
+      code: 1,
+      text: expect.stringMatching(/^cfs: this is: cfs admin space\ncfs: UNREACHABLE/) as unknown,
+    });
   expect(JSON.parse((await cfs(`disk list --json --server ${server}`)).text)).toMatchObject({ error: { code: "UNREACHABLE" } });
   for (const line of ["help snapshot create", "snapshots create --help", "admin help snapshot create"])
     expect((await cfs(line)).text).toMatch(/^Usage: cfs admin snapshot create /);

@@ -221,7 +221,9 @@ async function runGuessing(program: Command, reading: Reading, ui: Ui, ended: En
 
 async function run(typed: readonly string[], ui: Ui, ended: Ended): Promise<Failure | null> {
   const program = await buildProgram(ui, ended, typed[0]);
-  const reading = readingOf(program, typed.length === 0 ? ["--help"] : typed);
+  // To df(1) and free(1), -h means sizes with units, which cfs always shows.
+  const meant = typed[0] === "df" || typed[0] === "free" ? typed.filter((word) => word !== "-h") : typed;
+  const reading = readingOf(program, typed.length === 0 ? ["--help"] : meant);
   return reading.stray === null ? failureOf(program, reading.args) : runGuessing(program, reading, ui, ended);
 }
 
