@@ -33,7 +33,7 @@ test.skipIf(whySkipped("the dashboard") !== null)("the pages of a large cluster 
   const turned = page.waitForResponse(
     (reply) => reply.url().endsWith("/clientList") && /"after":"[^"]/.test(reply.request().postData() ?? ""),
   );
-  await next("Mounts");
+  await next("Mounts and gateways");
   expect(((await (await turned).json()) as ClientListReply).clients).toHaveLength(10);
   await expectText(page, "Who is connected", "11 to 20 of 200");
   await page.getByRole("button", { name: "Evictions" }).press("Enter");

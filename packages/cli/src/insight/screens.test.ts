@@ -83,3 +83,9 @@ test("cfs top fits into any terminal, and a name cannot control it", () => {
     }),
   );
 });
+
+test("cfs top counts gateways apart from mounts", () => {
+  const total = { operations: 0, readBytes: 0, writtenBytes: 0 };
+  const top: TopReply = { windowMs: 0, total, mountCount: 3, gatewayCount: 2, mounts: [], users: [], directories: [], files: [] };
+  expect(topLines(top, { columns: 80, rows: 24, paint: (_, text) => text, userName: String })[0]).toMatch(/^1 mount and 2 gateways: /);
+});

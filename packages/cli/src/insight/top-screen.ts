@@ -43,14 +43,17 @@ function figuresOf({ operations, readBytes, writtenBytes }: Load): string[] {
   return [operations > 0 && operations < 1 ? "<1" : formatCount(operations), formatBytes(readBytes), formatBytes(writtenBytes)];
 }
 
-function sectionsOf({ mounts, users, directories, files }: TopReply, { userName }: TopView): (readonly [string, readonly Row[]])[] {
+function sectionsOf(
+  { mounts, users, directories, files, gatewayCount }: TopReply,
+  { userName }: TopView,
+): (readonly [string, readonly Row[]])[] {
   const ofPath = ({ path, inode, load, uids }: PathLoad): Row => {
     const who = uids.slice(0, 2).map(userName).join(", ") + (uids.length > 2 ? ", …" : "");
     return { load, name: `${path || (inode === 0 ? "(not found)" : `(inode ${inode})`)}  ${who}` };
   };
   return [
     [
-      "mount",
+      gatewayCount ? "mount or gateway" : "mount",
       mounts.map(({ host, mountpoint, load, isDetailed }) => ({
         load,
         name: `${host}:${mountpoint}${isDetailed ? "" : "  (old release)"}`,
@@ -73,7 +76,8 @@ function sharesOf(lengths: readonly number[], lineCount: number): number[] {
 export function topLines(top: TopReply, view: TopView): string[] {
   const { columns, rows, paint } = view;
   const [operations, read, written] = figuresOf(top.total);
-  const mounts = counted(top.mountCount, "mount");
+  const { mountCount, gatewayCount = 0 } = top;
+  const mounts = counted(mountCount - gatewayCount, "mount") + (gatewayCount > 0 ? ` and ${counted(gatewayCount, "gateway")}` : "");
   const lines = [paint("bold", `${mounts}: ${operations} ops/s, ${read}/s read, ${written}/s written`.slice(0, columns))];
   const sections = sectionsOf(top, view).filter(([, list]) => list.length > 0);
   const shares = sharesOf(
@@ -84,6 +88,6 @@ export function topLines(top: TopReply, view: TopView): string[] {
     lines.push("", paint("dim", lineOf(["ops/s", "read/s", "written/s"], title, columns)));
     lines.push(...list.slice(0, shares[at]).map(({ load, name }) => lineOf(figuresOf(load), name, columns)));
   }
-  if (top.total.operations === 0) lines.push("", (top.mountCount === 0 ? "nothing is mounted" : "all mounts are idle").slice(0, columns));
+  if (top.total.operations === 0) lines.push("", (mountCount === 0 ? "nothing is mounted" : "all are idle").slice(0, columns));
   return lines.slice(0, rows);
 }

@@ -18,7 +18,7 @@ function stateOf(row: Row): JSX.Element {
 }
 
 const columns: readonly Column<Row>[] = [
-  { title: "Mount", order: "name", kind: "name", cell: ({ name }) => name },
+  { title: "Mount or gateway", order: "name", kind: "name", cell: ({ name }) => name },
   { title: "State", order: "-state", cell: stateOf },
   { title: "Hits", order: "-hits", kind: "number", cell: (row) => `${hitPercentOf(row)} %` },
   { title: "Served", order: "-served", kind: "number", isMinor: true, cell: (row) => formatBytes(row.hitBytes) },

@@ -39,7 +39,16 @@ export function LoadPanel(): JSX.Element {
         if (reply.windowMs === 0) return <Empty title="Measuring">The mounts count their load for two seconds.</Empty>;
         const rows = rowsByView[view](reply).filter((row) => row.operations + row.readBytes + row.writtenBytes > 0);
         if (rows.length === 0) return <Empty title="It is quiet">Load shows here within seconds.</Empty>;
-        return <Table label="Load" columns={[{ title: view, kind: "name", cell: ({ name }) => name }, ...figureColumns]} rows={rows} />;
+        return (
+          <Table
+            label="Load"
+            columns={[
+              { title: view === "Mount" && reply.gatewayCount ? "Mount or gateway" : view, kind: "name", cell: ({ name }) => name },
+              ...figureColumns,
+            ]}
+            rows={rows}
+          />
+        );
       }}
     </LoadedPanel>
   );

@@ -19,7 +19,7 @@ function stateOf(client: Client): JSX.Element {
 }
 
 const mountColumns: readonly Column<Client>[] = [
-  { title: "Mount", order: "name", kind: "name", cell: mountName },
+  { title: "Mount or gateway", order: "name", kind: "name", cell: mountName },
   { title: "State", order: "-state", cell: stateOf },
   { title: "Since", order: "-since", kind: "number", cell: ({ connectedMs }) => duration(connectedMs) },
   { title: "Leases", order: "-leases", kind: "number", isMinor: true, cell: ({ leases }) => formatCount(leases) },
@@ -33,7 +33,7 @@ export function MountsPanel(): JSX.Element {
   const empty = <Empty title="Nobody has mounted the file system" command="cfs mount DIRECTORY" />;
   return (
     <LoadedPanel title="Who is connected" answer={answer}>
-      {({ clients }) => <Table label="Mounts" columns={mountColumns} rows={clients} paging={paging} empty={empty} />}
+      {({ clients }) => <Table label="Mounts and gateways" columns={mountColumns} rows={clients} paging={paging} empty={empty} />}
     </LoadedPanel>
   );
 }

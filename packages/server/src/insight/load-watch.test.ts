@@ -17,7 +17,8 @@ test("rates are joined by path, old mounts have totals, and the questions end wi
   const mount = (name: string, isDetailed: boolean): WatchedMount => {
     const ask = (onReport: (one: typeof report) => void): unknown =>
       isDetailed && onReport({ ...report, elapsedMs: askedCount++ && 1_000 });
-    return { clientId: name as ClientId, host: name, mountpoint: "", load: { isDetailed, ask } as unknown as WatchedMount["load"] };
+    const mountpoint = isDetailed ? "/mnt" : "nfs gateway on port 2049";
+    return { clientId: name as ClientId, host: name, mountpoint, load: { isDetailed, ask } as unknown as WatchedMount["load"] };
   };
   const watch = new LoadWatch({
     mounts: () => [mount("new", true), mount("old", false)],
@@ -29,6 +30,7 @@ test("rates are joined by path, old mounts have totals, and the questions end wi
   });
   const top = async (order: string) => (await Promise.all([watch.top({ windowMs: 0, countMax: 0, order }), clock.run(2_500)]))[0];
   const first = await top("");
+  expect(first).toMatchObject({ mountCount: 2, gatewayCount: 1 });
   expect(first.mounts.map(({ host, isDetailed, load }) => [host, isDetailed, load.operations])).toEqual([["old", false, 200], ["new", true, 31]]); // prettier-ignore
   expect(first.directories.map(({ path, load, uids }) => [path, load.operations, uids])).toEqual([["/a", 30, [6, 5]], ["/b", 1, [7]]]); // prettier-ignore
   expect(first.directories[1]?.inode).toBe(shownInode(3 as InodeNumber));

@@ -9,6 +9,7 @@ import { noLoad, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, LoadCounts, LoadReport, Logger } from "@cfs/core";
 import type { WatchedMount } from "@cfs/session/server";
 import type { KeptPaths } from "../admin/kept-paths.ts";
+import { gatewayNamed } from "../fleet/front-ends.ts";
 import { loadOf, LoadSums, weighing } from "./load-sums.ts";
 import type { MountReports } from "./load-sums.ts";
 
@@ -58,13 +59,14 @@ export class LoadWatch {
   }
 
   async top({ windowMs: wantedMs, countMax, order, isPoll = false }: TopRequest): Promise<TopReply> {
-    const { paths } = this.#parts;
+    const { paths, mounts } = this.#parts;
     const weigh = weighing(order);
     const windowMs = Math.max(1, Math.round((wantedMs || windowMsDefault) / roundMs)) * roundMs;
     const isReady = await this.#watch(this.#all, windowMs, isPoll);
     const sums = new LoadSums(isReady ? this.#reported(windowMs) : [], weigh, countMax || countDefault);
+    const gatewayCount = isReady ? mounts().filter(({ load, mountpoint }) => load.front?.gateway ?? gatewayNamed(mountpoint)).length : 0;
     await paths.find(sums.inodes);
-    return { windowMs: isReady ? windowMs : 0, ...sums.lists((ino) => paths.of(ino)?.path ?? "") };
+    return { windowMs: isReady ? windowMs : 0, gatewayCount, ...sums.lists((ino) => paths.of(ino)?.path ?? "") };
   }
 
   /** By client. It lacks those whose load is not known yet. */
