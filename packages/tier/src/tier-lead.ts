@@ -1,6 +1,6 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, formatBytes, formatDuration, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, counted, formatBytes, formatDuration, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
 import { excused, isPassing, sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
 import { snapshotAgeOf } from "./bucket/catalog.ts";
@@ -258,9 +258,10 @@ export class TierLead {
       problem === null &&
         stallMs > stallWarningMs &&
         `no upload to the bucket has ended for ${formatDuration(stallMs / 1000)}; check the speed of the link, and the store`,
-      lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; cfs admin drill names the files`,
+      lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; to see the files: cfs admin drill`,
       listingProblem !== null && `garbage stays in the bucket: ${listingProblem.text}; allow s3:ListBucket`,
-      unreadableCount > 0 && `${unreadableCount} segments cannot be read for their upload; cfs admin scrub names the files`,
+      unreadableCount > 0 &&
+        `${counted(unreadableCount, "piece", "pieces")} of file data cannot be read for the upload; to see the files: cfs admin scrub`,
       (this.sets.drill?.problemCount ?? 0) > 0 && "the last drill has found problems; to see them: cfs admin drill",
     ].filter((warning) => warning !== false);
   }

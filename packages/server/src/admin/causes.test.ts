@@ -41,6 +41,7 @@ test.for([
   ["no-majority server-down:3 server-down:5 drive-lost:d1", "critical no-majority +2", "warning drive-lost:d1 +0"],
   ["server-down:3 server-behind:3 server-behind:1 server-behind:2", "warning server-down:3 +1", "warning server-behind:1 +1"],
   ["space-full reserve-used:/a reserve-used:/b reencoding-waits", "critical space-full +3"],
+  ["scrub-overdue server-down:3", "warning server-down:3 +1"],
   ["drive-full drive-full space-low server-down:3", "warning space-low +2", "warning server-down:3 +0"],
 ])("%s", ([words = "", ...wanted]) => {
   expect(shown(words.split(" ").map(reasonOf))).toEqual(wanted);

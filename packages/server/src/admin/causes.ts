@@ -151,6 +151,8 @@ class Causes {
       case "no-spare-server":
         // With one voter, the cure is a third server.
         return this.#facts.voters.length === 1 ? undefined : (this.#absentServer ?? this.#first("server-behind", "server-maintenance"));
+      case "scrub-overdue":
+        return this.#absentServer;
       case "data-unreadable":
       case "data-degraded":
       case "no-drive":

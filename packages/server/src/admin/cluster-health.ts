@@ -128,7 +128,10 @@ export function releaseReasons({ servers, coordinator }: ClusterFacts): Reason[]
   if (releases.length < 2) return [];
   const isOverdue = coordinator !== undefined && coordinator.version === releases.at(-1) && coordinator.uptimeMs > upgradeMsMax;
   const text = `${isOverdue ? "an upgrade has been unfinished for over a day" : "releases are mixed"}: ${serverReleasesText(servers)}`;
-  return [reason(isOverdue ? "upgrade-unfinished" : "mixed-releases", text, { advice: "new features wait until all are upgraded" })];
+  const advice = "new features wait until all are upgraded";
+  if (!isOverdue) return [reason("mixed-releases", text, { advice })];
+  const step = `install cfs ${releases.at(-1)} on the others, and restart one host at a time`;
+  return [reason("upgrade-unfinished", text, { advice: `${advice}; ${step}` })];
 }
 
 export function clusterWarnings(facts: ClusterFacts): Reason[] {

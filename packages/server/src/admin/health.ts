@@ -197,11 +197,27 @@ export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
   });
 }
 
-function scrubReasons({ scrubs = [] }: HealthFacts): Reason[] {
+function scrubReasons({ scrubs = [], servers }: HealthFacts): Reason[] {
   const ages = scrubs.filter(({ isOverdue }) => isOverdue).map(({ ageMs }) => ageMs);
   if (ages.length === 0) return [];
   const text = `the scrub is behind: some data was not checked for ${formatDuration(Math.max(...ages) / 1000)}`;
-  return [reason("scrub-overdue", text, { advice: "it waits while a server is away; to check all data now: cfs admin scrub" })];
+  // A scrub without all servers does not count as a check.
+  if (servers.some(({ isUp, isGivenUp }) => !isUp && !isGivenUp))
+    return [reason("scrub-overdue", text, { advice: "it waits until all servers are back", command: "cfs admin node list" })];
+  return [reason("scrub-overdue", text, { advice: "to check all data now: cfs admin scrub" })];
+}
+
+/** A rebalance goes by the data of cfs alone, and finds no other drive for the widest stripes. */
+function fullDriveReasons({ drives, healing }: HealthFacts): Reason[] {
+  const full = drives.filter(({ isFull }) => isFull === true);
+  const when = healing === null ? "" : "if that lasts when no data moves any more, ";
+  const named = full.slice(0, problemsShown).map((drive) => {
+    const text = `${driveName(drive, drives)} is full, and new data goes to other drives${diskSuffix(drive.disks)}`;
+    const command = `cfs admin drive replace ${drive.driveId.slice(0, 8)} NEWDIR`;
+    const advice = `${when}remove files of other programs from its disk, or replace it with a larger one: ${command}`;
+    return reason("drive-full", text, { command, advice: `${advice}; keep the old disk until that has ended` });
+  });
+  return full.length > problemsShown ? [...named, reason("drive-full", `${full.length - problemsShown} more drives are full`)] : named;
 }
 
 function noPlaceReason({ unplacedFragments: count, servers, drives, drains }: HealthFacts): Reason {
@@ -250,11 +266,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
       found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject }));
   }
   const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
-  const full = facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal) ? facts.drives.filter(({ isFull }) => isFull === true) : [];
-  const fullLines = full.map(
-    (drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives${diskSuffix(drive.disks)}`,
-  );
-  found.push(...ofLines("drive-full", fullLines, "more drives are full"));
+  if (facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
   if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
     found.push(reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`));
@@ -267,8 +279,10 @@ function warningsOf(facts: HealthFacts): Reason[] {
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
   found.push(...ofLines("discard-waits", facts.discardWarnings ?? [], "more discarded directories wait"));
-  if ((facts.retentionOverdueSec ?? 0) > 3_600)
-    found.push(reason("lock-overdue", "a file has been due for its lock for over an hour", { advice: "a program keeps it open" }));
+  if ((facts.retentionOverdueSec ?? 0) > 3_600) {
+    const advice = "a program must close it; to find that program, run lsof +D on each mount, for each directory with a default";
+    found.push(reason("lock-overdue", "a file has been due for its lock for over an hour", { advice }));
+  }
   return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];
 }
 

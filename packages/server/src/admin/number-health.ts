@@ -17,7 +17,7 @@ export function numberShares({ overview, shards }: Ports<"overview" | "shards">)
 }
 
 export function numberReasons(shares: NumberShares): Reason[] {
-  const advice = "they are never used again; before they end, copy the data to a new cluster with: cfs sync";
+  const advice = "before they end, copy the files to a new cluster; keep this one while you need its snapshots, trash or settings";
   return Object.entries(shares).flatMap(([subject, share]) =>
     share < warningShare
       ? []

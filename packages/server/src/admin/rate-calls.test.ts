@@ -33,6 +33,6 @@ test("the verdict names the tenant that misses its target, and no other", () => 
   });
   const engine = { rates: { figures: [figures("a", false), figures("b", true)] } } as unknown as Ports<"rates">;
   expect(latencyWarnings(engine).map((line) => reasonOfLine("latency-missed", line))).toMatchObject([
-    { level: "warning", text: "tenant b misses its latency target of 5 ms in 13 % of its calls", command: "cfs admin rate list" },
+    { level: "warning", text: "tenant b misses its latency target of 5 ms in 13 % of its calls", command: "cfs top --once" },
   ]);
 });

@@ -45,7 +45,8 @@ export function latencyWarnings(engine: Ports<"rates">): string[] {
     .filter(({ missesTarget }) => missesTarget)
     .map(({ kind, name, latencyMs, slowShare }) => {
       const what = `${kind} ${shownText(name).replaceAll(";", ",")} misses its latency target of ${latencyMs} ms`;
-      return `${what} in ${Math.ceil(slowShare * 100)} % of its calls; see who else works: cfs admin rate list`;
+      const limit = "if another machine causes the load, limit it: cfs admin rate set MACHINE --rate RATE";
+      return `${what} in ${Math.ceil(slowShare * 100)} % of its calls; ${limit}; if none does, raise the target with --latency`;
     });
 }
 

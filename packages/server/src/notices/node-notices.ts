@@ -143,7 +143,8 @@ export class NodeNotices {
       });
     if (blank.length === 0) return failing;
     const text = `since the restore from the bucket, these targets get no notices: ${blank.join(", ")}`;
-    return [...failing, reason("notices-not-restored", text, { advice: "add each again, or remove it; see: cfs admin notify list" })];
+    const advice = "add each again under its name with cfs admin notify add, or drop it with cfs admin notify remove";
+    return [...failing, reason("notices-not-restored", text, { advice })];
   }
 
   async #answer(work?: () => void | Promise<void>): Promise<NoticeListReply> {

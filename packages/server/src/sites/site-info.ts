@@ -1,6 +1,6 @@
 /** What people, the verdict and the metrics hear of each shared directory. */
 import type { Reason, SiteConflictInfo, SiteInfo } from "@cfs/api";
-import { formatCount, formatDuration, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { MetricSet } from "@cfs/metrics";
 import { isChangingKeys, shownId } from "@cfs/sites/protocol";
@@ -19,25 +19,36 @@ const isBroken = ({ state }: Facts): boolean => state === "disconnected" || stat
 /** The two ways of a greeting need not take the same time. */
 const certainSkewMs = ({ skewMs, roundTripMs }: Facts): number => Math.max(0, Math.abs(skewMs) - roundTripMs / 2);
 
+const linkAdvice = "check that the other site runs, and the network to it; replication then goes on by itself";
+
+function lagAdvice({ bytesPerSec }: Facts): string {
+  if (bytesPerSec === 0) return "check the speed of the link, and the load of both sites";
+  const limit = `the link is limited to ${formatBytes(bytesPerSec)}/s`;
+  return `${limit}; if the traffic reaches that, raise it on each site that has a limit: cfs admin site set PATH --bandwidth RATE`;
+}
+
 export function siteReasons(site: Facts): Reason[] {
   const { path: subject, conflictCount, skewMs, lagSeconds } = site;
   const [problem, ...cure] = site.problem.split("; ");
   const found: Reason[] = [];
   if (isBroken(site)) {
-    const stopped = reason("site-stopped", `${subject} is not replicated: ${problem}`, { subject, advice: cure.join("; ") });
+    const advice = cure.join("; ") || (site.state === "disconnected" ? linkAdvice : "");
+    const stopped = reason("site-stopped", `${subject} is not replicated: ${problem}`, { subject, advice });
     // A site that is away stops each directory that it shares.
     const isAway = site.state === "disconnected" && site.peerClusterId !== "";
     found.push({ ...stopped, cause: isAway ? `site-stopped ${site.peerClusterId}` : "" });
   } else if (site.state === "paused") found.push(reason("site-paused", `the replication of ${subject} is paused`, { subject }));
   else if (lagSeconds > lagSecondsMax)
-    found.push(reason("site-lag", `the sites of ${subject} are ${formatDuration(lagSeconds)} apart`, { subject }));
+    found.push(reason("site-lag", `the sites of ${subject} are ${formatDuration(lagSeconds)} apart`, { subject, advice: lagAdvice(site) }));
   if (conflictCount > 0) {
     const text = `${subject} has ${conflictCount === 1 ? "1 conflict" : `${formatCount(conflictCount)} conflicts`} with the other site`;
-    found.push(reason("site-conflicts", text, { subject, advice: "see: cfs admin site conflicts" }));
+    const advice = "compare the two versions of each, and keep one: cfs admin site conflicts resolve ID --keep mine, or --keep theirs";
+    found.push(reason("site-conflicts", text, { subject, advice }));
   }
   if (certainSkewMs(site) > skewMsMax) {
     const text = `clock skew: the other site of ${subject} is ${formatDuration(Math.abs(skewMs) / 1000)} ${skewMs > 0 ? "ahead" : "behind"}`;
-    found.push(reason("site-skew", text, { subject, advice: "an older write can win a conflict, so run NTP on both sites" }));
+    const advice = "an older write can win a conflict, so run NTP on both sites; cfs doctor checks only the site where it runs";
+    found.push(reason("site-skew", text, { subject, advice }));
   }
   return found;
 }

@@ -105,7 +105,8 @@ export class Caches {
     const isStuck = (cache: CacheReport): boolean => this.#nowMs - (this.#progressOf(cache).overSinceMs ?? Infinity) > overMsMax;
     return this.reports.filter(isStuck).map(({ path, bytes, sizeBytes }) => {
       const what = `the cache ${shownName(path)} has ${formatBytes(bytes)}, and its size is ${formatBytes(sizeBytes)}`;
-      return `${what}; files that are open or immutable cannot be removed`;
+      const cure = "close them, or raise the size: cfs policy set PATH cache.size=SIZE";
+      return `${what}; files that are open or immutable cannot be removed; ${cure}`;
     });
   }
 
