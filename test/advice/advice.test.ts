@@ -7,6 +7,7 @@ import { commandTree } from "../../packages/cli/src/program.ts";
 import { kindOf, reasonCodes } from "../../packages/server/src/admin/reasons.ts";
 import { Operator } from "../cluster/operator.ts";
 import { whySkipped } from "../settings.ts";
+import { featureFiles } from "./elsewhere-features.ts";
 import { Follower } from "./follower.ts";
 import { clusterStories, diskStories, driveStories, settingStories, spaceStories } from "./stories.ts";
 import { unfollowedCodes } from "./unfollowed.ts";
@@ -21,6 +22,7 @@ const beds = [
 
 test("each trouble has a story, or is known to lack one", () => {
   const followed = beds.flatMap(({ stories }) => Object.values(stories).flatMap(({ troubles }) => troubles));
+  followed.push(...Object.values(featureFiles).flat());
   const isTrouble = (code: string): boolean => kindOf(code)?.level !== "note";
   expect([...followed, ...unfollowedCodes].filter(isTrouble).toSorted()).toEqual(reasonCodes.filter(isTrouble).toSorted());
 });

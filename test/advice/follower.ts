@@ -50,11 +50,17 @@ export class Follower {
 
   /** Runs `next`, with values for its words in capitals. Returns what it has printed. */
   async follow({ head }: Pick<Advice, "head">, values: Readonly<Record<string, string>> = {}): Promise<string> {
-    const line = head.command.replace(/^cfs /, "").replaceAll(/\b[A-Z]{3,}\b/g, (word) => values[word] ?? word);
+    const line = head.command.replace(/^cfs /, "").replaceAll(/\b[A-Z]{2,}\b/g, (word) => values[word] ?? word);
     const { code, stdout, stderr } = await this.operator.cfs(line);
     // A command that only shows something ends with 3 while the trouble lasts.
     expect([0, 3], `cfs ${line}\n${stdout}${stderr}`).toContain(code);
     return stdout;
+  }
+
+  /** Runs the command that the advice names after these words, in the same way. */
+  followAdvised({ head }: Advice, words: string, values: Readonly<Record<string, string>> = {}): Promise<string> {
+    const command = new RegExp(`${words}: (cfs [^;,]*)`).exec(head.advice)?.[1] ?? expect.unreachable(`no "${words}" in: ${head.advice}`);
+    return this.follow({ head: { ...head, command } }, values);
   }
 
   newDirectory(): Promise<string> {

@@ -14,21 +14,9 @@ const codesByNeed: Readonly<Record<string, readonly ReasonCode[]>> = {
   ],
   "a server that ends while it still answers": ["no-drive", "server-stopped"],
   "damage beyond the parity, or in the metadata": ["repair-failed", "state-damaged", "replica-differs", "logs-contradict", "voters-wait"],
-  "a disk whose SMART values change": ["drive-degrading"],
   "a planted defect": ["worker-stuck"],
-  "a server that is half dead": ["server-silent", "server-loses-packets", "server-overloaded", "latency-missed"],
+  "a server that is half dead": ["server-silent", "server-loses-packets", "server-overloaded"],
   "more servers, or certificates": ["shards-dark", "no-issuer"],
-  "a clock that is moved, or a long life": [
-    "scrub-overdue",
-    "upgrade-unfinished",
-    "lock-overdue",
-    "cache-too-large",
-    "numbers-low",
-    "schedule",
-  ],
-  "a bucket": ["tier", "notices-not-restored"],
-  "a second site": ["site-stopped", "site-lag", "site-conflicts", "site-skew"],
-  "servers of different sizes": ["drive-full"],
 };
 
 export const unfollowedCodes: readonly ReasonCode[] = Object.values(codesByNeed).flat();

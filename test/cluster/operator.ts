@@ -45,6 +45,11 @@ export class Operator {
     );
   }
 
+  /** For a cluster of another testbed, which has a mount. */
+  static of(cluster: NodeCluster): Operator {
+    return new Operator(cluster, cluster.mounts[0] ?? expect.unreachable("the cluster has a mount"));
+  }
+
   node(number: number): TestNode {
     return this.cluster.nodes[number - 1] ?? expect.unreachable(`there is no node ${number}`);
   }
