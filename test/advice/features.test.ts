@@ -138,6 +138,7 @@ test.skipIf(isSkipped)("locks, caches, latency targets, schedules and numbers", 
       await follower.endsHealthy();
     }
     await moveToNewCluster(follower);
+    expect([...follower.read]).toEqual(["lock-overdue", "cache-too-large", "latency-missed", "schedule", "numbers-low"]);
   });
 });
 
