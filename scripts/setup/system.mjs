@@ -86,6 +86,7 @@ const needs = [
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "chromium", for: "test:system", found: () => onPath("chromium") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
+  { apt: "lsof", for: "test:system", found: () => onPath("lsof") },
   { apt: "qemu-system-x86", for: "test:system", found: () => process.arch !== "x64" || onPath("qemu-system-x86_64") },
   { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },
   { apt: "krb5-kdc", for: "test", isService: true, found: () => onPath("krb5kdc") },
