@@ -8,9 +8,9 @@ import { kindOf, reasonCodes } from "../../packages/server/src/admin/reasons.ts"
 import { Operator } from "../cluster/operator.ts";
 import { whySkipped } from "../settings.ts";
 import { featureFiles } from "./elsewhere-features.ts";
+import { serverCodesElsewhere } from "./elsewhere-servers.ts";
 import { Follower } from "./follower.ts";
 import { clusterStories, diskStories, driveStories, settingStories, spaceStories } from "./stories.ts";
-import { unfollowedCodes } from "./unfollowed.ts";
 
 const beds = [
   { name: "lost drives", stories: driveStories, nodes: 1, drives: 1 },
@@ -20,11 +20,11 @@ const beds = [
   { name: "lost servers", stories: clusterStories, nodes: 3, drives: 2 },
 ];
 
-test("each trouble has a story, or is known to lack one", () => {
+test("each trouble has a test that follows its advice", () => {
   const followed = beds.flatMap(({ stories }) => Object.values(stories).flatMap(({ troubles }) => troubles));
   followed.push(...Object.values(featureFiles).flat());
   const isTrouble = (code: string): boolean => kindOf(code)?.level !== "note";
-  expect([...followed, ...unfollowedCodes].filter(isTrouble).toSorted()).toEqual(reasonCodes.filter(isTrouble).toSorted());
+  expect([...followed, ...serverCodesElsewhere()].filter(isTrouble).toSorted()).toEqual(reasonCodes.filter(isTrouble).toSorted());
 });
 
 test("each `next` of cfs is a command that exists, with its flags and arguments", async () => {

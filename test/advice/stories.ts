@@ -247,7 +247,7 @@ export const spaceStories: Readonly<Record<string, Story>> = {
 const kill = (nodes: readonly TestNode[]): Promise<unknown> => Promise.all(nodes.map((node) => node.end("SIGKILL")));
 
 /** Starts those that `next` shows as down. */
-async function startDown(follower: Follower, advice: Advice): Promise<void> {
+export async function startDown(follower: Follower, advice: Advice): Promise<void> {
   const { operator } = follower;
   const numbers = [...(await follower.follow(advice)).matchAll(/^ *(\d+) +down/gm)].map(([, number]) => Number(number));
   expect(numbers).not.toEqual([]);

@@ -5,6 +5,7 @@ import type { ScrubProgress } from "@cfs/api";
 import { run, scriptArguments } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { Follower } from "../advice/follower.ts";
 import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
@@ -103,9 +104,12 @@ test("a scrub names a server whose replicas differ, it stops leading them, and t
     expect((await operator.until(told)).health.level).toBe("critical");
     expect(await readSmallFiles(operator)).toEqual(["right"]);
 
+    const follower = new Follower(operator);
+    const advice = await follower.advice("replica-differs");
+    expect(await follower.follow(advice)).toContain("you can stop it");
     await wrong.end("SIGTERM");
     await cluster.join(second);
-    await operator.must("admin node remove 1");
+    await operator.must(/empty drives, and run: cfs (.*)/.exec(advice.screen)?.[1] ?? "");
     await operator.settled();
     expect(await scrub(operator)).toMatchObject(equal);
     expect(await readSmallFiles(operator)).toEqual(["right"]);

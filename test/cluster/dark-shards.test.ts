@@ -8,6 +8,8 @@ import { systemClock } from "@cfs/core";
 import { addressOf, UnaryClient } from "@cfs/rpc";
 import { run } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { Follower } from "../advice/follower.ts";
+import { startDown } from "../advice/stories.ts";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
 import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
@@ -53,7 +55,11 @@ test.skipIf(isSkipped)("only the directories of shards without a majority wait",
     for (const line of ["fsck", "admin node remove --force 7"]) expect((await operator.cfs(line)).stderr).toContain("needs all shards");
     expect(hasRead).toBe(false);
 
-    await Promise.all(victims.map((node) => cluster.restart(node)));
+    const follower = new Follower(operator);
+    const advice = await follower.advice("shards-dark");
+    expect(advice.screen).toContain("start the servers 5, 6, 7");
+    expect(advice.screen).not.toMatch(/node remove|replace/);
+    await startDown(follower, advice);
     expect((await reading).map(({ length }) => length)).toEqual([30_000, 30_000]);
     await operator.settled();
     await operator.compare();

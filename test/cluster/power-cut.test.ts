@@ -1,11 +1,13 @@
 /** All servers end at once, and the drives of one lose writes. Needs root and /dev/fuse. */
 import { randomBytes } from "node:crypto";
-import { readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Verdict } from "@cfs/api";
 import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { Follower } from "../advice/follower.ts";
+import { startDown } from "../advice/stories.ts";
 import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
@@ -52,14 +54,14 @@ async function fillWithNoise(directory: string) {
 
 test.skipIf(isSkipped)("a majority that may have lost writes waits for the server that has them", slow, async () => {
   await Operator.with({ nodes: 3, drives: 2 }, async (operator) => {
-    const [first, second, third] = operator.cluster.nodes;
+    const [[first, , third], follower] = [operator.cluster.nodes, new Follower(operator)];
     await loseLastWrites(operator);
     await start(operator, first, third);
-    await expectReason(operator, third, "voters-wait");
-    expect((await reasons(operator, third))[0]).toMatchObject({ level: "critical", command: "cfs admin node list" });
-    await start(operator, second);
-    await operator.until(({ health }) => health.level !== "critical");
-    await operator.compare();
+    const advice = await follower.advice("voters-wait");
+    expect(advice.screen).toMatch(/critical\n.*; start server 2;/);
+    expect(advice.screen).not.toMatch(/node remove|replace/);
+    await startDown(follower, advice);
+    await follower.endsHealthy();
   });
 });
 
@@ -101,5 +103,19 @@ test.skipIf(isSkipped)("servers with three copies never wait, and journals that 
     await expectReason(operator, second, "logs-contradict");
     expect([second.isRunning, third.isRunning]).toEqual([true, true]);
     expect(await readFile(second.logPath, "utf8")).toContain("a shard has stopped");
+
+    const [follower, { cluster }] = [new Follower(operator), operator];
+    const advice = await follower.advice("logs-contradict");
+    expect(advice.screen).toMatch(/keep the drives of both.*stop server 2, restart the others.*cfs salvage --data DIR --to NEWDIR/);
+    expect(await follower.follow(advice)).toContain(second.address);
+    await Promise.all(cluster.nodes.map((node) => node.end("SIGTERM")));
+    await start(operator, first, third);
+    const saved = await follower.newDirectory();
+    expect([0, 3]).toContain((await cluster.cfs(["salvage", "--data", ...second.data, "--to", saved])).code);
+    const { path } = await cluster.mount("again", third);
+    await cp(join(saved, "last"), join(path, "last"), { recursive: true });
+    await cluster.join(third);
+    await operator.must("admin node remove 2");
+    await follower.endsHealthy();
   });
 });

@@ -3,6 +3,7 @@
  * a wrong MTU. Programs go on without it, and the status names the cause.
  */
 import { expect, test } from "vitest";
+import { SiteFollower } from "../advice/site-follower.ts";
 import { Load, report } from "./load.ts";
 import type { Server } from "./server.ts";
 import { isSkipped, testTimeoutMs, withSite } from "./site.ts";
@@ -25,8 +26,13 @@ test.skipIf(isSkipped())("a server that loses large packets counts as down", { t
       });
       report(`the ${role} loses large packets: stall`, stallMs);
       await load.goesOn();
+      const follower = new SiteFollower(site, mount, witness);
+      const { advice, command } = await follower.advice("server-loses-packets");
+      expect(advice).toContain("compare the MTU");
+      expect(await victim.host.must(command.split(" "))).toMatch(/eth0.* mtu 1500/);
       await site.network.heal();
       await site.settled();
+      await follower.endsHealthy();
       expect(await status()).not.toContain("large packets");
     }
     await load.verify();

@@ -73,6 +73,11 @@ function downReason({ number: subject, address, host, graceLeftMs, isGivenUp }: 
   return reason("server-down", text, { subject, advice });
 }
 
+export function silentReason(subject: number, text: string): Reason {
+  const advice = `look into the kernel log of server ${subject} for a bad controller, cable or disk, or a frozen file system; it goes on by itself when its drives answer`;
+  return reason("server-silent", text, { subject, advice });
+}
+
 function halfDeadReasons({ node: subject, fault, isExcluded }: Finding): Reason[] {
   if (fault === "packets") {
     const text = `large packets to or from server ${subject} are lost, so ${isExcluded ? "it counts as down" : "programs may wait"}`;
@@ -85,7 +90,7 @@ function halfDeadReasons({ node: subject, fault, isExcluded }: Finding): Reason[
   }
   // Any other server reports its drives itself.
   const text = `a drive of server ${subject} hangs, so the server counts as down`;
-  return isExcluded ? [reason("server-silent", text, { subject, advice: "look into its kernel log" })] : [];
+  return isExcluded ? [silentReason(subject, text)] : [];
 }
 
 function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts): Reason[] {
@@ -143,7 +148,7 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   for (const subject of facts.lagging) {
     const progress = facts.catchingUp?.find(({ node }) => node === subject);
     const text = `server ${subject} is behind with the journal and cannot take over${progress ? `; it has got ${paceText(progress)}` : ""}`;
-    found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
+    found.push(reason("server-behind", text, { subject, advice: "stop no other server until it has caught up; if this lasts, see its log and restart it" }));
   }
   for (const { node: subject, blockedMs } of facts.overloads ?? []) {
     const text = `server ${subject} is overloaded: it has answered nothing for ${formatDuration(blockedMs / 1000)} of the last minute`;
@@ -156,13 +161,16 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   }
   if (facts.issuerCount === 0) {
     const text = "no server can issue certificates, so mounts lose their access within a day";
-    found.push(reason("no-issuer", text, { advice: "start one that has authority.secret" }));
+    const advice =
+      "start a server that has authority.secret, or put that file back on one; if it is lost everywhere, run on a server: cfs admin authority add --force";
+    found.push(reason("no-issuer", text, { advice }));
   }
   if (servers.length < 2) return found;
+  const wait = { advice: "stop no server until this has ended by itself" };
   if (!protection.isCurrent)
-    found.push(reason("not-checked", "the cluster has started or changed, and has not checked yet which losses the data survives"));
+    found.push(reason("not-checked", "the cluster has started or changed, and has not checked yet which losses the data survives", wait));
   else if (facts.areVotersKnown === false)
-    found.push(reason("not-checked", "the cluster has changed, and not all servers have reported their shards yet"));
+    found.push(reason("not-checked", "the cluster has changed, and not all servers have reported their shards yet", wait));
   return [...found, ...lossWarnings(facts)];
 }
 

@@ -66,6 +66,14 @@ test("fragments without a drive need no new drive while a server is only down", 
   expect(noPlace({ servers: down, drives: well.drives.map((drive) => ({ ...drive, state: "DRIVE_FAILED" })) })).toMatchObject(add);
 });
 
+test("a lost drive is kept while a repair fails without it", () => {
+  const drives = well.drives.map((drive, at) => (at === 0 ? { ...drive, state: "DRIVE_FAILED" as const } : drive));
+  const adviceWith = (repairProblems: string[]) =>
+    judgeHealth({ ...well, drives, repairProblems }).reasons.find(({ code }) => code === "drive-lost")?.advice;
+  expect(adviceWith([])).toContain("replace it");
+  expect(adviceWith(["file data could not be repaired"])).toMatch(/^keep this disk(?!.*replace)/);
+});
+
 test("nobody is told to evict the replicator", () => {
   const silentMounts = ["/mnt", "replication with other sites"].map((mountpoint) => ({ clientId: "806d6afa", host: "vm", mountpoint }));
   expect(judgeHealth({ ...well, silentMounts }).notes.map((note) => note.includes("client evict"))).toEqual([true, false]);
@@ -178,7 +186,7 @@ test("critical comes first, and many problems are counted", () => {
   expect(warnings).toEqual([
     ...repairProblems.slice(0, 5),
     "4 more pieces of file data could not be repaired",
-    "1 piece of file data waits for repair",
+    "1 piece of file data waits for repair; this ends by itself",
   ]);
 });
 
@@ -234,7 +242,7 @@ test("stuck work warns on any server, and stands beneath another warning only if
     judgeHealth({ ...well, ...facts }).reasons.flatMap(({ code, subject, cause }) => (code === "worker-stuck" ? [[subject, cause]] : []));
   expect(judgeHealth({ ...well, workWaits: [{ ...wait, node: 2, isStuck: false }] }).level).toBe("ok");
   expect(judgeHealth({ ...well, workWaits: [{ ...wait, node: 2 }] }).warnings).toEqual([
-    "the worker packer of server 2 is stuck for 1 min 00 s: NO_SPACE: no inode; see: cfs admin workers",
+    "the worker packer of server 2 is stuck for 1 min 00 s: NO_SPACE: no inode; remove that cause, and it goes on by itself; see: cfs admin workers",
   ]);
   expect(causesOf({ workWaits: [3, 2].map((node) => ({ ...wait, node })) })).toEqual([
     ["packer of server 2", "worker-stuck packer of server 2"],

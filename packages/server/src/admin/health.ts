@@ -15,7 +15,7 @@ import { differenceTexts } from "@cfs/engine";
 import type { ScrubFigures } from "@cfs/engine";
 import { domainReasons, withCauses } from "./causes.ts";
 import type { CauseFacts } from "./causes.ts";
-import { clusterNotes, clusterWarnings, releaseReasons } from "./cluster-health.ts";
+import { clusterNotes, clusterWarnings, releaseReasons, silentReason } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { diskReasons } from "./disk-health.ts";
 import type { DiskFacts } from "./disk-health.ts";
@@ -129,15 +129,23 @@ const problemsShown = 5;
 /** `cfs admin client list` has all of them. */
 const silentMountsMax = 20;
 const addDrive = "add a drive: cfs admin drive add DIR";
+/** A drive on which a copy keeps failing gets no other one before the next start. */
+const copiesAdvice =
+  'the server makes the others by itself; if this lasts, free space on its drives, or remove the cause of "a copy of the state failed" in its log and restart it';
 
 /** Deleting files frees nothing that a snapshot has, so people must hear of them. */
 function snapshotHints({ heldBytes = 0 }: HealthFacts): string[] {
   return heldBytes === 0 ? [] : [`${snapshotsText(heldBytes)}; see: cfs admin snapshot list`];
 }
 
+export function stoppedReason(fatal: string): Reason {
+  const advice = "keep its disks, remove that cause, and start the server again";
+  return reason("server-stopped", `this server has stopped: ${fatal}`, { advice });
+}
+
 function criticalOf(facts: HealthFacts): Reason[] {
   const found: Reason[] = [...(facts.darkReasons ?? [])];
-  if (facts.fatal !== null) found.push(reason("server-stopped", `this server has stopped: ${facts.fatal}`));
+  if (facts.fatal !== null) found.push(stoppedReason(facts.fatal));
   if (facts.silentMs !== null) {
     const text = `no drive has answered for ${Math.round(facts.silentMs / 1000)} s: everything waits and goes on when they do`;
     const advice =
@@ -165,8 +173,8 @@ function criticalOf(facts: HealthFacts): Reason[] {
     found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
   }
   found.push(...ofLines("repair-failed", facts.repairProblems, "more pieces of file data could not be repaired"));
-  for (const { node, text, advice } of differenceTexts(facts.differingReplicas ?? []))
-    found.push(reason("replica-differs", text, { subject: node, advice }));
+  for (const { node, text, ...next } of differenceTexts(facts.differingReplicas ?? []))
+    found.push(reason("replica-differs", text, { subject: node, ...next }));
   if (facts.damage.length > 0) {
     const text = "records of the state contradict each other, so the server keeps all data that may be in use";
     found.push(reason("state-damaged", text, { advice: "repair them: cfs fsck --repair" }));
@@ -261,19 +269,19 @@ function warningsOf(facts: HealthFacts): Reason[] {
   ];
   for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
     const silent = `no drive of server ${subject} has answered for ${Math.round(silentMs / 1000)} s`;
-    if (silentMs > 0) found.push(reason("server-silent", silent, { subject, advice: "look into its kernel log" }));
+    if (silentMs > 0) found.push(silentReason(subject, silent));
     if (stateCopies < stateCopiesWanted)
-      found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject }));
+      found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject, advice: copiesAdvice }));
   }
   const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
   if (facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
   if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
-    found.push(reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`));
+    found.push(reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`, { advice: "this ends by itself" }));
   found.push(...scrubReasons(facts), ...(facts.numberReasons ?? []), ...(facts.keyReasons ?? []));
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
-    found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
+    found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`, { advice: copiesAdvice }));
   if (facts.availableBytes > 0 && isLow) found.push(lowSpaceReason(facts));
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));

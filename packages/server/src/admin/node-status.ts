@@ -77,7 +77,7 @@ export interface NodeStatusOptions {
 
 /** Nobody who asks waits longer for figures of drives that may hang: the last ones do. */
 const measureWaitMs = 1_000;
-const scrubHint = "cfs admin scrub names the files";
+const scrubHint = "cfs admin scrub tries again, and names the files; if no drive is away, delete those that cannot be read, and restore them from a backup";
 
 export class NodeStatus {
   readonly #parts: NodeStatusParts;

@@ -12,7 +12,7 @@ export function obstacleReason(what: string, obstacle: Obstacle, leftMs: (node: 
   const why = obstacleText(obstacle);
   if ("witness" in obstacle) {
     const { witness, leader } = obstacle;
-    const advice = `keep the drives of both; server ${witness} has writes that server ${leader} lacks, so choose one of them as the manual says`;
+    const advice = `keep the drives of both; server ${witness} has writes that server ${leader} lacks, so stop server ${witness}, restart the others, and copy those writes out of its drives: cfs salvage --data DIR --to NEWDIR; then replace it as the manual says`;
     return reason("logs-contradict", `programs wait for ${what}: ${why}`, { advice });
   }
   const { awaited } = obstacle;

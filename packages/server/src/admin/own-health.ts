@@ -10,7 +10,7 @@ import type { WorkWait } from "@cfs/core";
 import type { Handlers } from "@cfs/rpc";
 import { withCauses } from "./causes.ts";
 import { diskReasons } from "./disk-health.ts";
-import { driveReasons, healthOf } from "./health.ts";
+import { driveReasons, healthOf, stoppedReason } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
 import { reason } from "./reasons.ts";
 import { withSafeAdvice } from "./safe-advice.ts";
@@ -47,7 +47,7 @@ export function ownHealth({ self, lostMajority, obstacle, hasCoordinator, nodes,
     workWaits: waits().map((wait) => ({ ...wait, node: self })),
   };
   const own = [...driveReasons(drives), ...diskReasons(drives), ...workerReasons(workers)];
-  if (fatal !== null) own.unshift(reason("server-stopped", `this server has stopped: ${fatal}`));
+  if (fatal !== null) own.unshift(stoppedReason(fatal));
   if (lostMajority === null && hasCoordinator) return healthOf(own);
   const down = nodes()
     .filter(({ state }) => state === "NODE_DOWN")
@@ -55,7 +55,8 @@ export function ownHealth({ self, lostMajority, obstacle, hasCoordinator, nodes,
     .map(({ number, address }) =>
       reason("server-down", `server ${number} (${address}) does not answer server ${self}`, { subject: number }),
     );
-  const advice = "see: cfs admin node list";
+  const advice =
+    "an election takes some seconds; if this lasts, start the servers that are down, and look for drives that hang in the kernel log of the others";
   const first =
     lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
   const all = withSafeAdvice([obstacle ?? first, ...down, ...own], { drives, servers: nodes() });

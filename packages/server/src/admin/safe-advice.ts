@@ -14,21 +14,26 @@ export interface AdviceFacts {
 }
 
 /** Without a majority, nobody knows which drives the files need. */
-const outOfReachCodes: readonly string[] = ["data-unreadable", "no-drive", "shards-dark", ...outageCodes] satisfies ReasonCode[];
+const outOfReachCodes: readonly string[] = ["data-unreadable", "no-drive", "shards-dark", "server-stopped", ...outageCodes] satisfies ReasonCode[];
 const addDrive = "cfs admin drive add DIR";
 
-function keepingDrive(one: Reason, { driveId, path, state }: AdviceFacts["drives"][number]): Reason {
-  if (state !== "DRIVE_FAILED" && state !== "DRIVE_MISSING" && state !== "DRIVE_AWAY")
+const isAway = ({ state }: AdviceFacts["drives"][number]): boolean => ["DRIVE_FAILED", "DRIVE_MISSING", "DRIVE_AWAY"].includes(state);
+
+function keepingDrive(one: Reason, drive: AdviceFacts["drives"][number], hasStopped: boolean): Reason {
+  const { driveId, path } = drive;
+  if (!isAway(drive))
     return /replace|pull/.test(one.advice) ? { ...one, advice: `keep this disk until all files can be read; ${one.advice}` } : one;
+  // A server that has stopped answers no command, and takes no drive back.
+  const then = hasStopped ? "start the server" : "the server uses it by itself";
   // An empty mount point would become a new drive, so `drive add` is only for one without a place.
-  const back = path === "" ? `mount it, and run: ${addDrive}` : `mount it at ${path} again, and the server uses it by itself`;
+  const back = path === "" ? `mount it, and run: ${addDrive}` : `mount it at ${path} again, and ${then}`;
   const advice = `keep this disk, because files may need it; check its cables, ${back}`;
-  return { ...one, advice, command: `cfs admin drive locate ${driveId.slice(0, 8)}` };
+  return { ...one, advice, command: hasStopped ? "cfs doctor" : `cfs admin drive locate ${driveId.slice(0, 8)}` };
 }
 
-function keeping(one: Reason, drives: ReadonlyMap<string, AdviceFacts["drives"][number]>): Reason {
+function keeping(one: Reason, drives: ReadonlyMap<string, AdviceFacts["drives"][number]>, hasStopped: boolean): Reason {
   const drive = one.code.startsWith("drive-") ? drives.get(one.subject) : undefined;
-  if (drive !== undefined) return keepingDrive(one, drive);
+  if (drive !== undefined) return keepingDrive(one, drive, hasStopped);
   if (one.code === "drive-retired") return { ...one, advice: `keep this disk until all files can be read; ${one.advice}` };
   if (one.code === "server-down" && one.advice !== "")
     return { ...one, advice: "keep its disks, because files may need them, and start it again", command: "cfs admin node list" };
@@ -45,6 +50,10 @@ function namingServer(one: Reason): Reason {
 
 export function withSafeAdvice(reasons: readonly Reason[], { drives, servers }: AdviceFacts): readonly Reason[] {
   const byId = new Map(drives.map((drive) => [drive.driveId, drive]));
-  const safe = reasons.some(({ code }) => outOfReachCodes.includes(code)) ? reasons.map((one) => keeping(one, byId)) : reasons;
+  const has = (wanted: string): boolean => reasons.some(({ code }) => code === wanted);
+  // What damage has left of some data may be too little without the drive that is away.
+  const isOutOfReach = outOfReachCodes.some(has) || (has("repair-failed") && drives.some(isAway));
+  const hasStopped = has("server-stopped");
+  const safe = isOutOfReach ? reasons.map((one) => keeping(one, byId, hasStopped)) : reasons;
   return servers.length > 1 ? safe.map(namingServer) : safe;
 }

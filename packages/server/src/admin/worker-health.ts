@@ -16,11 +16,17 @@ export interface WorkerFacts {
 const serversShownMax = 10;
 const advice = "see: cfs admin workers";
 
+function cureOf(error: string): string {
+  if (error === "") return "restart that server";
+  if (error.startsWith("CORRUPT")) return "check the metadata: cfs fsck";
+  return "remove that cause, and it goes on by itself";
+}
+
 function stuckReason({ node, name, waitedMs, error }: NodeWait): Reason {
   const subject = `${shownText(name)} of server ${node}`;
   const time = formatDuration(waitedMs / 1000);
   const text = error === "" ? `has made no progress for ${time}` : `is stuck for ${time}: ${shownText(error)}`;
-  return reason("worker-stuck", `the worker ${subject} ${text}`, { subject, advice });
+  return reason("worker-stuck", `the worker ${subject} ${text}`, { subject, advice: `${cureOf(error)}; ${advice}` });
 }
 
 export function workerReasons({ stoppedWorkers = [], workWaits = [] }: WorkerFacts): Reason[] {

@@ -79,7 +79,7 @@ export class AllShards {
         mendLists: (shard) => mendDerived(shards.at(shard), () => this.#team.mustLast()),
         segment: (id) => structuredClone(shards.segment(id)),
         usersOf: (ids) => usersOf(parts, ids),
-        repair: (id, fragment) => repairer.add(id, fragment),
+        repair: (id, fragment) => repairer.retry(id, fragment),
         repairMissing: () => repairer.addMissing().catch(unlessDamaged),
         repaired: () => repairer.drain().then(() => repairer.progress.problems),
         commit: (shard, command, refusal) => shards.commit(shard, decodeCommand(command), refusal),

@@ -35,6 +35,8 @@ export interface DifferenceText {
   readonly node: number;
   readonly text: string;
   readonly advice: string;
+  /** The first step. */
+  readonly command: string;
 }
 
 /** One for each server, because the cure is the same for all its shards. */
@@ -44,8 +46,10 @@ export function differenceTexts(replicas: readonly DifferingReplica[]): Differen
     const more = shards.length > shardsShown ? ` and ${shards.length - shardsShown} more` : "";
     const what = `the metadata of shard${shards.length > 1 ? "s" : ""} ${shards.slice(0, shardsShown).join(", ")}${more} on server ${node}`;
     const cure = `stop server ${node}, keep its old data until all is rebuilt, let it join again with empty drives, and run: cfs admin node remove ${node}`;
-    if (own.some(({ isOutvoted }) => isOutvoted)) return { node, text: `${what} differs from that on most servers`, advice: cure };
+    // A maintenance is refused unless the cluster can do without the server.
+    const command = `cfs admin maintenance start ${node}`;
+    if (own.some(({ isOutvoted }) => isOutvoted)) return { node, text: `${what} differs from that on most servers`, advice: cure, command };
     const advice = `start all servers, and run cfs admin scrub and cfs fsck; if only this finding stays, ${cure}`;
-    return { node, text: `${what} differs from that on another server, and no majority shows which is right`, advice };
+    return { node, text: `${what} differs from that on another server, and no majority shows which is right`, advice, command: "cfs admin scrub" };
   });
 }

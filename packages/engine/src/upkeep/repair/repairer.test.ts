@@ -2,6 +2,7 @@
  * Repair on a real engine: what is lost comes back where a drive is free for it, and what a drive
  * brings back is looked at.
  */
+import { CfsError } from "@cfs/core";
 import { Containers } from "@cfs/storage";
 import { expect, test, vi } from "vitest";
 import { backgroundEntry } from "../../io/rates.ts";
@@ -101,5 +102,20 @@ test("a fragment that is rebuilt at its old place is not freed", async () => {
     await repairer.drain();
   }
   await expect.poll(() => free.mock.calls.map(([place]) => place), { timeout: 20_000 }).toEqual([second]);
+  expect(repairer.progress).toMatchObject({ repaired: 2, problems: [] });
+});
+
+test("a repair that was given up gets new attempts when a check asks for it", async () => {
+  await using bed = await EngineBed.start();
+  const { repairer } = bed.work;
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const { id } = (await bed.segments())[0] ?? expect.unreachable();
+  using store = vi.spyOn(Containers.prototype, "store").mockRejectedValue(new CfsError("AGAIN", "planted"));
+  repairer.add(id, 0);
+  await repairer.drain();
+  expect(repairer.progress.problems).toHaveLength(1);
+  store.mockRestore();
+  await bed.engine.allShards.repair(id, 1);
+  await repairer.drain();
   expect(repairer.progress).toMatchObject({ repaired: 2, problems: [] });
 });

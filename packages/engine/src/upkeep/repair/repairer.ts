@@ -5,7 +5,7 @@
  * A repaired fragment is published by one `relocate` command that holds only when the segment still
  * names the old place; a segment that went away meanwhile is left alone and the new fragment freed.
  * A fragment that fails three times becomes a named problem and is not tried again until the drives
- * change.
+ * change or a check asks for it. The problem ends with the last file that uses its segment.
  *
  * Invariant: no two fragments of a segment are repaired at once, or both would choose the one drive
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
@@ -29,6 +29,8 @@ import { excused } from "../../shards/workers/worker-guard.ts";
 
 const attemptsMax = 3;
 const problemsMax = 10_000;
+/** So many of the oldest problems are known to concern files. The status shows fewer. */
+const confirmedProblemsMax = 16;
 /** For all nodes that take fragments. */
 const [inParallelMin, inParallelMax] = [4, 256];
 /** On a hard disk, so many more wait for one sync. */
@@ -106,12 +108,28 @@ export class Repairer {
   }
 
   get progress(): RepairProgress {
+    this.#forgetUnused();
     return {
       queued: this.#queue.count() + this.#underWay.size,
       repaired: this.repaired,
       repairedBytes: this.repairedBytes,
       problems: [...this.#problems.values()],
     };
+  }
+
+  #forgetUnused(): void {
+    let confirmedCount = 0;
+    for (const [key, { segment }] of this.#problems) {
+      if ((this.#segment(segment)?.liveBytes ?? 0) === 0) this.#problems.delete(key);
+      else if (++confirmedCount === confirmedProblemsMax) return;
+    }
+  }
+
+  /** Like `add`, and the fragments of the segment that were given up get new attempts. */
+  retry(segment: SegmentId, fragment: number): void {
+    for (const at of this.#segment(segment)?.places.keys() ?? [])
+      if (this.#problems.delete(keyOf({ segment, fragment: at })) && at !== fragment) this.add(segment, at);
+    this.add(segment, fragment);
   }
 
   get isBusy(): boolean {

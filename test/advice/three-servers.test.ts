@@ -1,0 +1,79 @@
+/** Needs root, /dev/fuse and loop devices. The advice for servers that run, but do not keep up. */
+import { basename, dirname } from "node:path";
+import { TestDrive, whyNoDrives } from "@cfs/testkit";
+import type { TestNode } from "@cfs/testkit";
+import { expect, test } from "vitest";
+import { Operator } from "../cluster/operator.ts";
+import { whySkipped } from "../settings.ts";
+import { startWithDefect, switchDefect } from "./defects.ts";
+import { Follower } from "./follower.ts";
+import { startDown } from "./stories.ts";
+
+const options = { skip: whySkipped("advice for slow servers") !== null || (await whyNoDrives("loop")) !== null, timeout: 400_000 };
+
+function withServers(body: (follower: Follower, loops: ReadonlyMap<TestNode, TestDrive>) => Promise<void>): Promise<void> {
+  const loops = new Map<TestNode, TestDrive>();
+  const prepare = async (node: TestNode): Promise<void> => {
+    const [path = ""] = node.data;
+    loops.set(node, await TestDrive.make(dirname(path), basename(path), "loop", 1 << 30));
+  };
+  return Operator.with({ nodes: 3, drives: 1, prepare, serverFlags: ["--shards", "3"] }, async (operator) => {
+    const follower = new Follower(operator);
+    await operator.write("first", 2);
+    await operator.settled();
+    await body(follower, loops);
+    await follower.endsHealthy();
+  });
+}
+
+test("a check of the data ends by itself, and a server that stays behind is restarted", options, () =>
+  withServers(async (follower) => {
+    const [{ operator }, { cluster }] = [follower, follower.operator];
+    const other = async (): Promise<TestNode> => operator.node((await cluster.serving()).number === 1 ? 2 : 1);
+    const slow = await other();
+    await startWithDefect(operator, slow, "slow census");
+    await cluster.until((nodes) => nodes.some(({ number, leads }) => number === slow.number && leads > 0));
+    const unchecked = await follower.advice("not-checked");
+    expect(await follower.follow(unchecked)).toContain("stop no server until this has ended by itself");
+    await switchDefect(slow, "");
+    await follower.endsHealthy();
+
+    await switchDefect(slow, "deaf");
+    await operator.write("unheard", 0);
+    const behind = await follower.advice("server-behind");
+    expect(behind.screen).toMatch(new RegExp(`server ${slow.number} is behind.*restart it`));
+    expect(await follower.follow(behind)).toContain(slow.address);
+    await slow.end("SIGTERM");
+    await cluster.restart(slow);
+  }));
+
+test("frozen drives are thawed, on one server and on those that have to elect a coordinator", options, () =>
+  withServers(async (follower, loops) => {
+    const { operator } = follower;
+    const whileFrozen = async (nodes: readonly TestNode[], body: () => Promise<void>): Promise<void> => {
+      const drives = nodes.flatMap((node) => loops.get(node) ?? []);
+      await Promise.all(drives.map((drive) => drive.freeze()));
+      await body().finally(() => Promise.all(drives.map((drive) => drive.thaw())));
+    };
+    await whileFrozen([operator.node(2)], async () => {
+      await operator.write("without-the-second", 2);
+      const { screen } = await follower.advice("server-silent");
+      expect(screen).toMatch(/kernel log of server 2 .*a frozen file system/);
+      expect(screen).not.toMatch(/node remove|replace/);
+    });
+    await follower.endsHealthy();
+
+    const coordinator = await operator.cluster.serving();
+    // It would otherwise count one of the others as down, and then a majority is missing.
+    coordinator.signal("SIGSTOP");
+    let advice = null as Awaited<ReturnType<Follower["advice"]>> | null;
+    await whileFrozen(
+      operator.cluster.nodes.filter((node) => node !== coordinator),
+      async () => {
+        await coordinator.end("SIGKILL");
+        advice = await follower.advice("no-coordinator", "server-down");
+        expect(advice.screen).toMatch(/start the servers that are down, and look for drives that hang/);
+      },
+    );
+    await startDown(follower, advice ?? expect.unreachable("it was read"));
+  }));
