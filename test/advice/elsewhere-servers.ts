@@ -3,7 +3,17 @@ import { readFileSync } from "node:fs";
 import type { ReasonCode } from "../../packages/server/src/admin/reasons.ts";
 
 const codesByFile: Readonly<Record<string, readonly ReasonCode[]>> = {
-  "advice/one-server.test.ts": ["repair-waits", "repair-failed", "state-damaged", "state-copies", "worker-stuck", "server-overloaded", "server-stopped", "no-drive", "no-issuer"],
+  "advice/one-server.test.ts": [
+    "repair-waits",
+    "repair-failed",
+    "state-damaged",
+    "state-copies",
+    "worker-stuck",
+    "server-overloaded",
+    "server-stopped",
+    "no-drive",
+    "no-issuer",
+  ],
   "advice/three-servers.test.ts": ["server-behind", "not-checked", "server-silent", "no-coordinator"],
   "cluster/compare.test.ts": ["replica-differs"],
   "cluster/dark-shards.test.ts": ["shards-dark"],

@@ -73,22 +73,23 @@ test("damage is repaired by itself, and beyond the parity it costs only the file
     await expect(readFile(join(path, "lost"))).rejects.toThrow("EIO");
     await rm(join(path, "lost"));
     expect(bytes.equals(await readFile(join(path, "hurt")))).toBe(true);
-  }));
+  }),
+);
 
 test("wrong counts of the state are repaired", options, () =>
   withServer(async (follower, node) => {
     const { cluster, mount } = follower.operator;
-    await mkdir(join(mount.path, "other"));
-    await writeFile(join(mount.path, "other/file"), "x", { flush: true });
+    await writeFile(join(mount.path, "other"), randomBytes(100_000), { flush: true });
     await mount.umount();
     await node.end("SIGTERM");
-    const script = join(import.meta.dirname, "../../packages/server/src/force-quorum/testing/forget-entries.ts");
+    const script = join(import.meta.dirname, "../../packages/server/src/force-quorum/testing/forget-usage.ts");
     await must(process.execPath, ...scriptArguments(script, node.data));
     await cluster.restart(node);
-    await rm(join((await cluster.mount("again")).path, "other"), { recursive: true });
+    await rm(join((await cluster.mount("again")).path, "other"));
     await follower.follow(await follower.advice("state-damaged"));
     expect(await follower.operator.must("fsck")).toContain("clean");
-  }));
+  }),
+);
 
 test("a drive that refuses its copy of the state is repaired", { ...options, skip: hasNoLoop }, () =>
   withServer(
@@ -108,7 +109,8 @@ test("a drive that refuses its copy of the state is repaired", { ...options, ski
       await cluster.restart(node);
     },
     async ({ data: [, , path = ""] }) => void (await TestDrive.make(dirname(path), basename(path), "loop", 512 << 20)),
-  ));
+  ),
+);
 
 test("a server with a worker that hangs is restarted, and one that is overloaded gets a better machine", options, () =>
   withServer(async (follower, node) => {
@@ -132,7 +134,8 @@ test("a server with a worker that hangs is restarted, and one that is overloaded
     expect(overloaded.screen).toContain("give it more CPU time");
     await follower.follow(overloaded);
     await restart();
-  }));
+  }),
+);
 
 test("a server that has lost all its disks gets them back, and is started again", options, () =>
   withServer(async (follower, node) => {
@@ -148,7 +151,8 @@ test("a server that has lost all its disks gets them back, and is started again"
     expect(doctor).toMatchObject({ code: 3, stdout: expect.stringContaining(node.address) as string });
     for (const [, place = ""] of advice.screen.matchAll(/mount it at (\S+) again, and start the server/g)) await mounts.get(place)?.();
     await operator.cluster.restart(node);
-  }));
+  }),
+);
 
 test("the secret of the authority is put back", { ...options, skip: isSkipped() }, () =>
   withSite(async (site) => {
@@ -168,4 +172,5 @@ test("the secret of the authority is put back", { ...options, skip: isSkipped() 
     await rename(join(site.base, "backup"), secret);
     await follower.endsHealthy();
     expect(await readFile(join((await site.mount()).path, "file"), "utf8")).toBe("kept");
-  }));
+  }),
+);

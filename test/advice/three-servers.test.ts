@@ -45,7 +45,8 @@ test("a check of the data ends by itself, and a server that stays behind is rest
     expect(await follower.follow(behind)).toContain(slow.address);
     await slow.end("SIGTERM");
     await cluster.restart(slow);
-  }));
+  }),
+);
 
 test("frozen drives are thawed, on one server and on those that have to elect a coordinator", options, () =>
   withServers(async (follower, loops) => {
@@ -76,4 +77,5 @@ test("frozen drives are thawed, on one server and on those that have to elect a 
       },
     );
     await startDown(follower, advice ?? expect.unreachable("it was read"));
-  }));
+  }),
+);

@@ -128,6 +128,8 @@ class Causes {
     switch (one.code) {
       case "server-down":
         return this.#parentOfDown(one) ?? this.#onServerOf(one, "server-silent", "server-loses-packets");
+      case "no-coordinator":
+        return this.#first("server-stopped");
       case "shards-dark":
         return this.#first(...outageCodes);
       case "domain-down":

@@ -148,7 +148,12 @@ export function clusterWarnings(facts: ClusterFacts): Reason[] {
   for (const subject of facts.lagging) {
     const progress = facts.catchingUp?.find(({ node }) => node === subject);
     const text = `server ${subject} is behind with the journal and cannot take over${progress ? `; it has got ${paceText(progress)}` : ""}`;
-    found.push(reason("server-behind", text, { subject, advice: "stop no other server until it has caught up; if this lasts, see its log and restart it" }));
+    found.push(
+      reason("server-behind", text, {
+        subject,
+        advice: "stop no other server until it has caught up; if this lasts, see its log and restart it",
+      }),
+    );
   }
   for (const { node: subject, blockedMs } of facts.overloads ?? []) {
     const text = `server ${subject} is overloaded: it has answered nothing for ${formatDuration(blockedMs / 1000)} of the last minute`;

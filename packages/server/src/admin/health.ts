@@ -271,13 +271,22 @@ function warningsOf(facts: HealthFacts): Reason[] {
     const silent = `no drive of server ${subject} has answered for ${Math.round(silentMs / 1000)} s`;
     if (silentMs > 0) found.push(silentReason(subject, silent));
     if (stateCopies < stateCopiesWanted)
-      found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject, advice: copiesAdvice }));
+      found.push(
+        reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, {
+          subject,
+          advice: copiesAdvice,
+        }),
+      );
   }
   const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
   if (facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
   if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
-    found.push(reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`, { advice: "this ends by itself" }));
+    found.push(
+      reason("repair-waits", `${counted(facts.repairQueued, "piece of file data waits", "pieces of file data wait")} for repair`, {
+        advice: "this ends by itself",
+      }),
+    );
   found.push(...scrubReasons(facts), ...(facts.numberReasons ?? []), ...(facts.keyReasons ?? []));
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)

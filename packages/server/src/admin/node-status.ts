@@ -33,6 +33,7 @@ import { withOldFields } from "./old-fields.ts";
 import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
+import { repairLine } from "./repair-health.ts";
 import { isSharedPoll, SharedRound } from "./shared-round.ts";
 import { domainLabelOf, rootCodes, spaceFacts, storageReasons, storageReport } from "./storage-report.ts";
 import type { StoragePorts } from "./storage-report.ts";
@@ -77,7 +78,6 @@ export interface NodeStatusOptions {
 
 /** Nobody who asks waits longer for figures of drives that may hang: the last ones do. */
 const measureWaitMs = 1_000;
-const scrubHint = "cfs admin scrub tries again, and names the files; if no drive is away, delete those that cannot be read, and restore them from a backup";
 
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
@@ -218,9 +218,7 @@ export class NodeStatus {
       repairQueued: counts.repairQueued,
       reencodeWaiting: counts.reencodeWaiting,
       unplacedFragments: engine.overview.census.unplacedFragments,
-      repairProblems: summaries
-        .flatMap(({ problems }) => problems)
-        .map(({ segment, fragment, reason }) => `file data (piece ${segment}.${fragment}) could not be repaired: ${reason}; ${scrubHint}`),
+      repairProblems: summaries.flatMap(({ problems }) => problems).map(repairLine),
       damage: summaries.flatMap(({ contradictions }) => contradictions),
       stateCopies,
       stateCopiesWanted,

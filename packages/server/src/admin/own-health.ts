@@ -55,8 +55,9 @@ export function ownHealth({ self, lostMajority, obstacle, hasCoordinator, nodes,
     .map(({ number, address }) =>
       reason("server-down", `server ${number} (${address}) does not answer server ${self}`, { subject: number }),
     );
-  const advice =
+  const waiting =
     "an election takes some seconds; if this lasts, start the servers that are down, and look for drives that hang in the kernel log of the others";
+  const advice = fatal === null ? waiting : "";
   const first =
     lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
   const all = withSafeAdvice([obstacle ?? first, ...down, ...own], { drives, servers: nodes() });

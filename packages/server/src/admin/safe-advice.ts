@@ -14,7 +14,13 @@ export interface AdviceFacts {
 }
 
 /** Without a majority, nobody knows which drives the files need. */
-const outOfReachCodes: readonly string[] = ["data-unreadable", "no-drive", "shards-dark", "server-stopped", ...outageCodes] satisfies ReasonCode[];
+const outOfReachCodes: readonly string[] = [
+  "data-unreadable",
+  "no-drive",
+  "shards-dark",
+  "server-stopped",
+  ...outageCodes,
+] satisfies ReasonCode[];
 const addDrive = "cfs admin drive add DIR";
 
 const isAway = ({ state }: AdviceFacts["drives"][number]): boolean => ["DRIVE_FAILED", "DRIVE_MISSING", "DRIVE_AWAY"].includes(state);

@@ -50,6 +50,11 @@ export function differenceTexts(replicas: readonly DifferingReplica[]): Differen
     const command = `cfs admin maintenance start ${node}`;
     if (own.some(({ isOutvoted }) => isOutvoted)) return { node, text: `${what} differs from that on most servers`, advice: cure, command };
     const advice = `start all servers, and run cfs admin scrub and cfs fsck; if only this finding stays, ${cure}`;
-    return { node, text: `${what} differs from that on another server, and no majority shows which is right`, advice, command: "cfs admin scrub" };
+    return {
+      node,
+      text: `${what} differs from that on another server, and no majority shows which is right`,
+      advice,
+      command: "cfs admin scrub",
+    };
   });
 }
