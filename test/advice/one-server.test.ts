@@ -35,7 +35,7 @@ async function must(file: string, ...words: readonly string[]): Promise<void> {
 /** Writes a file with marks, and damages up to so many of them on the drives. Returns its bytes. */
 async function writeDamaged({ operator }: Follower, name: string, countMax: number): Promise<Buffer> {
   const [bytes, mark] = [randomBytes(1 << 20), randomBytes(6)];
-  for (let at = 0; at < bytes.length; at += 64 << 10) mark.copy(bytes, at + 100);
+  for (let at = 0; at < bytes.length; at += 2 << 10) mark.copy(bytes, at + 100);
   await writeFile(join(operator.mount.path, name), bytes, { flush: true });
   await operator.settled();
   let count = 0;
@@ -66,11 +66,11 @@ test("damage is repaired by itself, and beyond the parity it costs only the file
     await writeDamaged(follower, "lost", Infinity);
     await operator.cfs("admin scrub");
     const failed = await follower.advice("repair-failed");
-    expect(failed.screen).toContain("delete those that cannot be read");
+    expect(failed.screen).toContain("delete them, and restore them");
     const named = [...(await follower.follow(failed)).matchAll(/not repaired.*holds parts of (.*)/g)].map(([, paths]) => paths);
     expect(new Set(named)).toEqual(new Set(["/lost"]));
     const { path } = await operator.cluster.mount("reader");
-    await expect(readFile(join(path, "lost"))).rejects.toThrow("EIO");
+    await expect(readFile(join(path, "lost")).then(({ length }) => length)).rejects.toThrow("EIO");
     await rm(join(path, "lost"));
     expect(bytes.equals(await readFile(join(path, "hurt")))).toBe(true);
   }),
@@ -143,7 +143,7 @@ test("a server that has lost all its disks gets them back, and is started again"
     await startWithDefect(operator, node, "slow stop");
     const mounts = new Map<string, () => Promise<void>>();
     for (const path of node.data) mounts.set(path, await follower.unmount(path));
-    const advice = await follower.advice("server-stopped", "no-drive");
+    const advice = await follower.advice("server-stopped");
     expect(advice.screen).not.toMatch(/replace|by itself|locate/);
     await switchDefect(node, "");
     await expect.poll(() => node.isRunning, patiently).toBe(false);

@@ -1,5 +1,8 @@
 /** Needs root, /dev/fuse and loop devices. The advice for servers that run, but do not keep up. */
 import { basename, dirname } from "node:path";
+import { adminService } from "@cfs/api";
+import { systemClock } from "@cfs/core";
+import { addressOf, callUnary } from "@cfs/rpc";
 import { TestDrive, whyNoDrives } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -11,13 +14,13 @@ import { startDown } from "./stories.ts";
 
 const options = { skip: whySkipped("advice for slow servers") !== null || (await whyNoDrives("loop")) !== null, timeout: 400_000 };
 
-function withServers(body: (follower: Follower, loops: ReadonlyMap<TestNode, TestDrive>) => Promise<void>): Promise<void> {
+function withServers(body: (follower: Follower, loops: ReadonlyMap<TestNode, TestDrive>) => Promise<void>, shardCount = 3): Promise<void> {
   const loops = new Map<TestNode, TestDrive>();
   const prepare = async (node: TestNode): Promise<void> => {
     const [path = ""] = node.data;
     loops.set(node, await TestDrive.make(dirname(path), basename(path), "loop", 1 << 30));
   };
-  return Operator.with({ nodes: 3, drives: 1, prepare, serverFlags: ["--shards", "3"] }, async (operator) => {
+  return Operator.with({ nodes: 3, drives: 1, prepare, serverFlags: ["--shards", String(shardCount)] }, async (operator) => {
     const follower = new Follower(operator);
     await operator.write("first", 2);
     await operator.settled();
@@ -51,10 +54,10 @@ test("a check of the data ends by itself, and a server that stays behind is rest
 test("frozen drives are thawed, on one server and on those that have to elect a coordinator", options, () =>
   withServers(async (follower, loops) => {
     const { operator } = follower;
-    const whileFrozen = async (nodes: readonly TestNode[], body: () => Promise<void>): Promise<void> => {
+    const whileFrozen = async <Result>(nodes: readonly TestNode[], body: () => Promise<Result>): Promise<Result> => {
       const drives = nodes.flatMap((node) => loops.get(node) ?? []);
       await Promise.all(drives.map((drive) => drive.freeze()));
-      await body().finally(() => Promise.all(drives.map((drive) => drive.thaw())));
+      return body().finally(() => Promise.all(drives.map((drive) => drive.thaw())));
     };
     await whileFrozen([operator.node(2)], async () => {
       await operator.write("without-the-second", 2);
@@ -65,17 +68,36 @@ test("frozen drives are thawed, on one server and on those that have to elect a 
     await follower.endsHealthy();
 
     const coordinator = await operator.cluster.serving();
-    // It would otherwise count one of the others as down, and then a majority is missing.
-    coordinator.signal("SIGSTOP");
-    let advice = null as Awaited<ReturnType<Follower["advice"]>> | null;
-    await whileFrozen(
-      operator.cluster.nodes.filter((node) => node !== coordinator),
-      async () => {
-        await coordinator.end("SIGKILL");
-        advice = await follower.advice("no-coordinator", "server-down");
-        expect(advice.screen).toMatch(/start the servers that are down, and look for drives that hang/);
-      },
-    );
-    await startDown(follower, advice ?? expect.unreachable("it was read"));
+    const others = operator.cluster.nodes.filter((node) => node !== coordinator);
+    const advice = await whileFrozen(others, async () => {
+      await coordinator.end("SIGKILL");
+      return follower.advice("no-coordinator", "server-down");
+    });
+    expect(advice.screen).toMatch(/start the servers that are down, and look for drives that hang/);
+    await startDown(follower, advice);
   }),
+);
+
+test("the only server whose drives take data is started again", options, () =>
+  withServers(async (follower) => {
+    const [{ operator }, { cluster }] = [follower, follower.operator];
+    const coordinator = await cluster.serving();
+    const kept = operator.node(coordinator.number === 1 ? 2 : 1);
+    await startWithDefect(operator, kept, "");
+    await operator.settled();
+    // A shrink begins, and the server that stays dies before it has got all votes.
+    await switchDefect(kept, "deaf");
+    await operator.write("unheard", 0);
+    await operator.until(/is behind/);
+    const [number = 0, ...others] = cluster.nodes.flatMap((node) => (node === kept ? [] : node.number));
+    const shrink = { number, others, undo: false, leavesOne: true };
+    await callUnary({ clock: systemClock() }, addressOf(coordinator.address), adminService.nodeDrain, shrink, { timeoutMs: 30_000 });
+    await kept.end("SIGKILL");
+    const advice = await follower.advice("no-drive");
+    expect(advice.screen).toContain("keep its disks");
+    expect(advice.screen).not.toMatch(/node remove|replace/);
+    await startDown(follower, advice);
+    await operator.until(({ health }) => health.level !== "critical");
+    for (const going of [number, ...others]) await operator.must(`admin node undrain ${going}`);
+  }, 1),
 );

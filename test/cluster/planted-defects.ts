@@ -10,7 +10,6 @@ const waitWhile = (name: string): string => `while (${isOn(name)}) await new Pro
 const planted = [
   ["/server/src/main.ts", "// Mounts first send what they have.", waitWhile("slow stop")],
   ["/server/src/end-anyway.ts", "10_000", `(${isOn("slow stop")} ? 10 : 1) *`],
-  ["/cluster/src/serving.ts", "// At the first start, the caller", `if (${isOn("slow stop")}) return;`],
   ["/repair/repairer.ts", "await rate.take(", waitWhile("slow repair")],
   ["/repair/healer.ts", "if (finder.hasLongCensus)", waitWhile("slow census")],
   ["/replication/src/inbox.ts", "replica.catchUp.incoming(item);", `if (message.type === "append" && ${isOn("deaf")}) return;`],

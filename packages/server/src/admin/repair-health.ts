@@ -2,7 +2,7 @@
 import type { RepairProblem } from "@cfs/engine";
 
 const advice =
-  "cfs admin scrub tries again, and names the files; if no drive is away, delete those that cannot be read, and restore them from a backup";
+  "cfs admin scrub tries again, and names the files; if no drive is away, copy what can be read of them out of cfs, delete them, and restore them from that copy or a backup";
 
 export function repairLine({ segment, fragment, reason }: RepairProblem): string {
   // The verdict calls a fragment a piece.
