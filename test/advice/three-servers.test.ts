@@ -57,7 +57,11 @@ test("frozen drives are thawed, on one server and on those that have to elect a 
     const whileFrozen = async <Result>(nodes: readonly TestNode[], body: () => Promise<Result>): Promise<Result> => {
       const drives = nodes.flatMap((node) => loops.get(node) ?? []);
       await Promise.all(drives.map((drive) => drive.freeze()));
-      return body().finally(() => Promise.all(drives.map((drive) => drive.thaw())));
+      try {
+        return await body();
+      } finally {
+        await Promise.all(drives.map((drive) => drive.thaw()));
+      }
     };
     await whileFrozen([operator.node(2)], async () => {
       await operator.write("without-the-second", 2);
