@@ -8,7 +8,7 @@ import { DataThreads } from "@cfs/native";
 import { TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { GatewayCard } from "@cfs/session";
-import { SessionClient } from "@cfs/session/client";
+import { newChildSession, SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { isLoopback } from "@cfs/trust";
 import { CachedVfs } from "@cfs/vfs";
@@ -62,6 +62,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly cache?: CacheOptions | undefined;
   /** If the process dies, no later client sends its changes: its user repeats the command. */
   readonly isRepeatable?: boolean;
+  /** The process ends with its server. After a crash of both, its session ends by itself. */
+  readonly isChild?: boolean | undefined;
   /** Names each session. Default: a random id. */
   readonly newClientId?: (() => ClientId) | undefined;
   readonly settings?: CachedVfsSettings;
@@ -115,6 +117,10 @@ export async function connectGateway(logger: Logger, options: ConnectOptions): P
   return Object.assign(connected, { close: () => close().finally(() => held.dispose()) });
 }
 
+function randomClientId({ isChild = false }: ConnectOptions): ClientId {
+  return isChild ? newChildSession(systemRandom()) : (randomBytes(16).toString("hex") as ClientId);
+}
+
 function sessionOptionsOf({ server, name, host = hostname(), isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
   return { server: formatServers(server), host, mountpoint: name, retryMs, isAlone, isRepeatable };
 }
@@ -155,7 +161,7 @@ export async function connectVfs(
       logger,
       afterTurn: options.gathersSyncs === true ? setImmediate : undefined,
       give: (buffer) => memory.release(buffer),
-      newClientId: options.newClientId ?? (() => randomBytes(16).toString("hex") as ClientId),
+      newClientId: options.newClientId ?? (() => randomClientId(options)),
       kept: keeping?.kept ?? null,
       ids,
       onConflict: (conflict) => conflicts.push(conflict),

@@ -1,6 +1,6 @@
 /** `cfs admin client list|evict`: the mounts that use a server. */
 import type { EnrolmentRecord } from "@cfs/api";
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, mountName, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { printClients } from "../admin/server-status.ts";
@@ -48,9 +48,8 @@ export async function runClientRevoke(named: string, { server }: ServerFlags, ui
 export async function runClientEvict(named: string, { server }: ServerFlags, ui: Ui): Promise<void> {
   const { client } = await withAdmin(server, ui, (admin) => admin.clientEvict({ client: named }));
   ui.result({ client }, () => {
-    ui.print(
-      `${shownText(`${client?.host ?? ""}:${client?.mountpoint ?? ""}`)} was evicted: its locks are free, and it loses what was not synced`,
-    );
+    const name = client === null ? named : mountName(client);
+    ui.print(`the mount ${shownText(name)} was evicted: its locks are free, and it loses what was not synced`);
   });
 }
 

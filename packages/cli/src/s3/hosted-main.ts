@@ -22,7 +22,7 @@ let stopping: Promise<void> | null = null;
 const calls: GatewayCalls = {
   async start(config, logLevel) {
     gateway = await startS3Gateway(
-      config,
+      { ...config, isChild: true },
       jsonLogger((line) => void host.log(line).catch(fail), logLevel),
     );
     return gateway.keyCount;

@@ -53,6 +53,8 @@ export interface S3GatewayConfig {
   /** A stop waits so long for the requests that are under way. */
   readonly graceMs: number;
   readonly first?: FirstUse;
+  /** A server has started this process, which ends with it. */
+  readonly isChild?: boolean;
 }
 
 export interface S3Gateway extends AsyncDisposable {
@@ -119,14 +121,14 @@ async function serveMetrics(owner: AsyncDisposableStack, config: S3GatewayConfig
 
 async function connect(
   owner: AsyncDisposableStack,
-  { server, home, listen, cache, root }: S3GatewayConfig,
+  { server, home, listen, cache, root, isChild }: S3GatewayConfig,
   logger: Logger,
 ): Promise<ConnectedVfs> {
   // An answer follows durability, and a client repeats a request that has none. So nothing that a
   // killed or silent gateway leaves may arrive later.
   const options = { server, home, name: `s3 gateway on ${formatAddress(listen)}`, isRepeatable: true, gathersSyncs: true };
   const gateway = { kind: "s3", address: formatAddress(listen), serves: [root] } as const;
-  const connected = await connectGateway(logger, { ...options, gateway, cache, settings: { atime: "noatime" } });
+  const connected = await connectGateway(logger, { ...options, gateway, cache, isChild, settings: { atime: "noatime" } });
   connected.vfs.conflicts.isRepeated = () => true;
   owner.defer(() => connected.close());
   if (connected.mayBeRoot) return connected;

@@ -28,6 +28,7 @@ export function connectOwnClient(name: string, entrance: () => Entrance, newClie
     },
     name,
     isRepeatable: true,
+    isChild: true,
     newClientId,
     settings: { atime: "noatime" },
   });

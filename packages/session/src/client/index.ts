@@ -13,4 +13,5 @@ export type { OutgoingSegment, SegmentSender, SentSegment } from "./packed-group
 export type { SegmentPiece } from "../writes/write-group.ts";
 export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";
 export { finalCodes } from "./reconnects.ts";
+export { newChildSession } from "../format/child-sessions.ts";
 export { graceText } from "../format/grace-text.ts";

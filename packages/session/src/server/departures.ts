@@ -10,7 +10,7 @@ import { graceText } from "../format/grace-text.ts";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { keptUntilMs, leaseMs, patienceOf } from "./active-session.ts";
-import { isChildSession } from "./child-sessions.ts";
+import { isChildSession } from "../format/child-sessions.ts";
 import type { SessionLinkParts } from "./link-owner.ts";
 import type { Eviction } from "./session-info.ts";
 import type { SessionLink } from "./session-link.ts";

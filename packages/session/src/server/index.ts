@@ -2,7 +2,7 @@
 export type * from "./ports.ts";
 export type { SegmentPiece } from "../writes/write-group.ts";
 export { getsPlan } from "@cfs/vfs";
-export { isChildSession, newChildSession } from "./child-sessions.ts";
+export { isChildSession, newChildSession } from "../format/child-sessions.ts";
 export { ReadOnlySessions } from "./read-only-sessions.ts";
 export type { ReadableShard } from "./read-only-sessions.ts";
 export { RequestHandler } from "./request-handler.ts";

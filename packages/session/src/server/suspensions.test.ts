@@ -4,7 +4,7 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, test, vi } from "vitest";
 import { decodeClientMessage, encodeClientMessage, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { Hello } from "../format/session-format.ts";
-import { newChildSession } from "./child-sessions.ts";
+import { newChildSession } from "../format/child-sessions.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 
 function received(clientId: ClientId, isRepeatable: boolean): Hello {

@@ -11,7 +11,7 @@ import type { Hello } from "../format/session-format.ts";
 import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
-import { isChildSession } from "./child-sessions.ts";
+import { isChildSession } from "../format/child-sessions.ts";
 import type { OtherServers, ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
 

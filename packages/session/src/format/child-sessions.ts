@@ -1,6 +1,6 @@
 /**
- * The session of a child process that makes one change for a server. No user has such a mount, and
- * nobody comes back for its changes.
+ * The session of a child process that ends with its server. No user has such a mount, and nobody
+ * comes back for its changes.
  *
  *     id: 16 random hex digits, and the mark
  *
