@@ -1,6 +1,8 @@
 /** Needs root and Chromium. From the one command for S3 to its buckets in a browser. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import type { ClientListReply } from "@cfs/api";
+import { isChildSession } from "@cfs/session/server";
 import { freePort } from "@cfs/testkit";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { expectText, openBrowser, openTab } from "../insight/browser.ts";
@@ -20,8 +22,10 @@ test.skipIf(whySkipped("the dashboard") !== null)(
     site.env["CFS_S3_USER"] = "1000";
     site.address = `127.0.0.1:${await freePort()}`;
     const port = await freePort();
+    // The page must find the server again after its crash.
+    const http = ["--http", `127.0.0.1:${await freePort()}`];
     const server = await site.start(
-      ["server", "start", "--data", join(site.base, "new/d1"), "--listen", site.address, "--s3", `${port}`],
+      ["server", "start", "--data", join(site.base, "new/d1"), "--listen", site.address, "--s3", `${port}`, ...http],
       port,
     );
     await expect.poll(() => server.output, patiently).toContain("signs in once");
@@ -30,6 +34,7 @@ test.skipIf(whySkipped("the dashboard") !== null)(
     await put(server, "large", "x".repeat(3 << 20));
     await visit(page, "Buckets");
     await expectText(page, "Buckets", /box\s+3.00 MiB/);
+    await expectText(page, "Connect an S3 client", new RegExp(`is at \\S+:${port}[^]*cfs admin key create`));
     await inspect(page, "bucket-sizes");
 
     await site.admin("bucket set box --versioning on");
@@ -77,6 +82,13 @@ test.skipIf(whySkipped("the dashboard") !== null)(
     await server.crash();
     await pieces.release();
     await expect.poll(() => get(server, "note"), patiently).toBe("third");
+    await page.getByText("1 upload did not finish").waitFor({ timeout: 60_000 });
+    // The children of the server have died with it, so nobody must be asked to evict them.
+    const left = (await site.admin<ClientListReply>("client list")).clients.filter(({ isConnected }) => !isConnected);
+    expect(new Set(left.map(({ clientId }) => isChildSession(clientId)))).toEqual(new Set([true]));
+    expect(await site.cfs("admin", "client", "evict", left[0]?.clientId ?? "", "--server", site.address)).toMatch(
+      /^the mount \S.* was evicted/,
+    );
     expect(await server.stop()).toBe(0);
   },
 );

@@ -41,11 +41,14 @@ async function moveBothWays({ page, cfs }: Desk, data: string): Promise<void> {
   await chmod(join(data, "large"), 0o600);
   await panel.choose({ large: "short" });
   await panel.says("A file with this name exists");
+  await panel.says("1 file: 1 waiting for your answer");
   await panel.press("Replace large");
   await panel.finish();
   expect([await readFile(join(data, "large"), "utf8"), (await stat(join(data, "large"))).mode & 0o777]).toEqual(["short", 0o600]);
   await panel.goTo("/data", "monday");
   expect(large.equals((await panel.download("/data/large from monday")).bytes)).toBe(true);
+  await panel.goTo("/data/.snapshots/monday");
+  await expectText(page, "In the snapshot monday", /large\s+9.00 MiB/);
 }
 
 async function neverRunPages({ page }: Desk, data: string): Promise<void> {
@@ -111,6 +114,49 @@ async function storeWholeOrNothing({ page, cfs }: Desk, data: string): Promise<v
   expect(large.equals(await readFile(join(data, "../again")))).toBe(true);
 }
 
+async function freeSpaceOfLeftUploads({ page: firstTab, cfs, paste, first }: Desk, mount: string): Promise<void> {
+  // The first tab counts the question before a reload as a trouble.
+  await using page = await firstTab.context().newPage();
+  await page.goto(firstTab.url());
+  await mkdir(join(mount, "tight"));
+  await cfs("policy set /tight quota.bytes=12M");
+  const panel = new TransferPanel(page);
+  await panel.goTo("/tight");
+  const pieces = await panel.holdPieces();
+  await panel.choose({ left: large });
+  await pieces.whenHeld;
+  page.once("dialog", (dialog) => void dialog.accept());
+  await page.reload();
+  await pieces.release();
+  const audit = (): Promise<string> => paste(`cfs admin audit --server ${first.address}`);
+  await expect.poll(audit, { timeout: 60_000 }).toMatch(/upload file.*\/tight\/left.*it was stopped/);
+
+  // A browser that has crashed says nothing.
+  const { id } = JSON.parse(await ask(page, "upload-begin", { directory: "/tight", name: "left", sizeBytes: large.length })) as {
+    id: string;
+  };
+  await page.evaluate(async (transfer) => {
+    for (const offset of [0, 4 << 20]) {
+      const own = { "x-cfs-proof": localStorage.getItem("cfs-proof") ?? "", "x-cfs-transfer": transfer, "x-cfs-offset": String(offset) };
+      const request = {
+        method: "POST",
+        headers: { ...own, "content-type": "application/octet-stream" },
+        body: new Uint8Array(4 << 20).fill(1),
+      };
+      await fetch("/dashboard/api/upload-piece", { ...request, referrerPolicy: "strict-origin" });
+    }
+  }, id);
+  expect(await ask(page, "transfer-state", { id })).toContain(`"doneBytes":${8 << 20}`);
+  await panel.choose({ left: large });
+  await panel.finish();
+  expect(await ask(page, "transfer-state", { id })).toContain("another upload to this path");
+
+  await panel.choose({ left: large });
+  await panel.press("Replace left");
+  await panel.finish("both need space");
+  expect(large.equals(await readFile(join(mount, "tight/left")))).toBe(true);
+}
+
 async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
   await mkdir(join(mount, "a"));
   await desk.cfs("admin tenant create a --path /a");
@@ -152,6 +198,7 @@ test.skipIf(whySkipped("the dashboard") !== null)("files go up and down in a bro
     await moveBothWays(desk, data);
     await neverRunPages(desk, data);
     await storeWholeOrNothing(desk, data);
+    await freeSpaceOfLeftUploads(desk, path);
     await keepRolesApart(desk, path);
     const audit = await desk.paste(`cfs admin audit --server ${desk.first.address}`);
     for (const line of [/upload file.*\/data\/large.*ok/, /download file.*monday.*ok/, /upload file.*\/data\/over.*QUOTA/])

@@ -34,17 +34,20 @@ interface CallOptions {
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number | undefined;
   readonly headers?: Readonly<Record<string, string>>;
+  /** The request outlasts its page. */
+  readonly keepalive?: boolean;
 }
 
 /** Bytes go as they are, and any other request as JSON. */
 export async function post<Reply>(name: string, request: object, options: CallOptions = {}): Promise<Reply> {
-  const { signal, timeoutMs = 20_000, headers } = options;
+  const { signal, timeoutMs = 20_000, headers, keepalive = false } = options;
   const type = request instanceof ArrayBuffer ? "application/octet-stream" : "application/json";
   let response: Response;
   let body: unknown;
   try {
     response = await fetch(`${base}api/${name}`, {
       method: "POST",
+      keepalive,
       headers: { ...headers, "content-type": type, "x-cfs-proof": localStorage.getItem(proofKey) ?? "" },
       body: request instanceof ArrayBuffer ? request : JSON.stringify(request),
       // With "no-referrer", some browsers hide the origin, which the server checks.

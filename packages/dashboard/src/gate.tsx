@@ -1,4 +1,5 @@
 /** What a browser sees while it is not signed in. */
+import { counted } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { base, CallError } from "./api.ts";
@@ -34,8 +35,14 @@ function textOf(kind: GateKind): Text {
   return [titleByCode[kind.code] ?? "The sign-in has failed", lines.map((line) => `${sentence(line).replace(/\.$/, "")}.`).join(" ")];
 }
 
-/** `provider`: its host; empty without one. */
-export function Gate({ kind, provider }: { readonly kind: GateKind; readonly provider: string }): JSX.Element {
+interface GateProps {
+  readonly kind: GateKind;
+  /** Its host; empty without one. */
+  readonly provider: string;
+  readonly lostUploadCount: number;
+}
+
+export function Gate({ kind, provider, lostUploadCount }: GateProps): JSX.Element {
   const [failure, setFailure] = useState<CallError | null>(null);
   const [isAsking, setAsking] = useState(false);
   const [title, why] = textOf(failure ?? kind);
@@ -52,6 +59,12 @@ export function Gate({ kind, provider }: { readonly kind: GateKind; readonly pro
       <img src={`${base}icon.svg`} alt="cfs" width="48" height="48" />
       <h1>{title}</h1>
       <p>{why}</p>
+      {lostUploadCount > 0 && (
+        <p>
+          <strong>{counted(lostUploadCount, "upload")} did not finish.</strong> No part of a file is stored. After the sign-in, upload what
+          is missing.
+        </p>
+      )}
       {provider !== "" && (
         <button type="button" class="button" aria-disabled={isAsking} onClick={leave}>
           Sign in with {provider}

@@ -13,16 +13,19 @@ import { keepNoticedPlace, returnToNoticedPlace } from "./noticed-place.ts";
 import { ActionHost } from "./parts/action.tsx";
 import { finishLogin, isBackFromProvider } from "./provider-login.ts";
 import { applyTheme } from "./theme.tsx";
-import { forgetTransfers } from "./transfers.ts";
+import { forgetTransfers, unconfirmedUploadCount } from "./transfers.ts";
 
 const show = (page: ComponentChildren): void => render(page, document.getElementById("app") ?? document.body);
 
 /** The host of the login provider; empty without one. */
 let provider = "";
+/** Each call that fails locks the page, and the first one forgets the transfers. */
+let lostUploadCount = 0;
 
 function lock(kind: GateKind): void {
   if (kind !== "left") keepNoticedPlace();
-  show(<Gate kind={kind} provider={provider} />);
+  lostUploadCount += unconfirmedUploadCount();
+  show(<Gate kind={kind} provider={provider} lostUploadCount={lostUploadCount} />);
   client.clear();
   forgetTransfers();
 }

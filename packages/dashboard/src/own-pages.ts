@@ -15,6 +15,7 @@ import { OwnTenantPanel } from "./panels/own-tenant.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
 import { RestoresPanel } from "./panels/restores.tsx";
+import { S3ClientPanel } from "./panels/s3-client.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { SiteConflictsPanel } from "./panels/sites.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
@@ -39,6 +40,7 @@ const callByPanel = new Map<FunctionComponent, CallName>([
   [PathPanel, "indexUsage"],
   [PoliciesPanel, "policyList"],
   [RestoresPanel, "restoreList"],
+  [S3ClientPanel, "bucketList"],
   [SchedulesPanel, "scheduleList"],
   [SiteConflictsPanel, "siteConflictList"],
   [SnapshotsPanel, "snapshotList"],

@@ -25,6 +25,7 @@ import { QuotasPanel } from "./panels/quotas.tsx";
 import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
 import { RestoresPanel } from "./panels/restores.tsx";
+import { S3ClientPanel } from "./panels/s3-client.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ScrubPanel } from "./panels/scrub.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -89,7 +90,7 @@ export const pages: readonly Page[] = [
     icon: "files",
     panels: [FilePathPanel, TransfersPanel, RestoresPanel, DeletedHerePanel, FilesPanel, FileVersionsPanel, FileSettingsPanel],
   },
-  { path: "buckets", title: "Buckets", icon: "buckets", panels: [BucketsPanel] },
+  { path: "buckets", title: "Buckets", icon: "buckets", panels: [BucketsPanel, S3ClientPanel] },
   { path: "volumes", title: "Volumes", icon: "volumes", panels: [VolumesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {

@@ -15,7 +15,10 @@ export interface Transfer {
   readonly name: string;
   /** Null for a download. */
   readonly upload: { readonly file: File; readonly directory: string; readonly onStored: () => void } | null;
-  phase: "waiting" | "running" | "done" | "failed" | "stopped";
+  /** Empty until the server has begun it. */
+  id: string;
+  /** "asking": the name exists, and the person decides. */
+  phase: "asking" | "waiting" | "running" | "done" | "failed" | "stopped";
   doneBytes: number;
   totalBytes: number;
   beganMs: number;
@@ -89,11 +92,10 @@ async function sendPieces(transfer: Transfer, file: File, id: string): Promise<v
 /** `move` does this tab's part between the begin and the end. */
 async function run(transfer: Transfer, call: string, request: object, move: (id: string) => Promise<void> | void): Promise<void> {
   if (transfer.phase !== "waiting") return;
-  let id = "";
   try {
     const begun = await post<TransferBegun>(call, request, { timeoutMs: beginTimeoutMs });
-    id = begun.id;
-    Object.assign(transfer, { phase: "running", totalBytes: begun.sizeBytes, beganMs: performance.now() });
+    const { id } = begun;
+    Object.assign(transfer, { id, phase: "running", totalBytes: begun.sizeBytes, beganMs: performance.now() });
     changed();
     if (!transfer.isStopping) await move(id);
     await followToEnd(transfer, id);
@@ -101,16 +103,17 @@ async function run(transfer: Transfer, call: string, request: object, move: (id:
     transfer.upload?.onStored();
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
-    [transfer.phase, transfer.error] = transfer.isStopping && error.message === "it was stopped" ? ["stopped", null] : ["failed", error];
+    const phase = error.code === "EXISTS" ? "asking" : "failed";
+    [transfer.phase, transfer.error] = transfer.isStopping && error.message === "it was stopped" ? ["stopped", null] : [phase, error];
     // Otherwise the server would keep its place for two minutes.
-    if (id !== "") await post("transfer-stop", { id }).catch(() => undefined);
+    if (transfer.id !== "") await post("transfer-stop", { id: transfer.id }).catch(() => undefined);
   }
   changed();
 }
 
 function add(name: string, upload: Transfer["upload"]): Transfer {
   const figures = { doneBytes: 0, totalBytes: upload?.file.size ?? 0, beganMs: 0 };
-  const transfer: Transfer = { key: ++lastKey, name, upload, phase: "waiting", ...figures, isStopping: false, error: null };
+  const transfer: Transfer = { key: ++lastKey, id: "", name, upload, phase: "waiting", ...figures, isStopping: false, error: null };
   transfers = [...transfers, transfer];
   changed();
   return transfer;
@@ -146,6 +149,20 @@ export function forgetTransfers(forgotten: readonly Transfer[] = transfers): voi
   stopTransfers(forgotten);
 }
 
+/** The uploads of this tab that the server has not called stored, and that nobody has stopped. */
+export function unconfirmedUploadCount(): number {
+  return transfers.filter((one) => one.upload !== null && (isActive(one) || one.phase === "failed")).length;
+}
+
+const activeUploads = (): Transfer[] => transfers.filter((transfer) => transfer.upload !== null && isActive(transfer));
+
 addEventListener("beforeunload", (event) => {
-  if (transfers.some((transfer) => transfer.upload !== null && isActive(transfer))) event.preventDefault();
+  if (activeUploads().length > 0) event.preventDefault();
+});
+
+// The server would hold their space for two minutes. Downloads go on without the page.
+addEventListener("pagehide", () => {
+  const left = activeUploads();
+  stopTransfers(left);
+  for (const { id } of left) if (id !== "") post("transfer-stop", { id }, { keepalive: true }).catch(() => undefined);
 });

@@ -67,7 +67,7 @@ function State(transfer: Transfer): JSX.Element {
 }
 
 function Row({ transfer }: { readonly transfer: Transfer }): JSX.Element {
-  const { name, upload, error } = transfer;
+  const { name, upload, phase } = transfer;
   const replace = (): void => {
     forgetTransfers([transfer]);
     if (upload !== null) startUpload(upload, true);
@@ -78,7 +78,7 @@ function Row({ transfer }: { readonly transfer: Transfer }): JSX.Element {
         <strong>{shown(upload === null ? name : `${name} to ${upload.directory}`)}</strong>
         <State {...transfer} />
       </div>
-      {error?.code === "EXISTS" && (
+      {phase === "asking" && (
         <button type="button" class="action" aria-label={`Replace ${shown(name)}`} onClick={replace}>
           Replace it
         </button>
@@ -95,7 +95,7 @@ function Row({ transfer }: { readonly transfer: Transfer }): JSX.Element {
 export function TransfersPanel(): JSX.Element | null {
   const all = useTransfers();
   if (all.length === 0) return null;
-  const phases = ["running", "failed", "waiting", "stopped", "done"] as const;
+  const phases = ["running", "asking", "failed", "waiting", "stopped", "done"] as const;
   const groups = phases.map((phase) => [phase, all.filter((one) => one.phase === phase)] as const).filter(([, some]) => some.length > 0);
   // With many files, those that need a look must not be among the hidden ones.
   const rows = all.length <= rowsMax ? all : groups.flatMap(([, some]) => some).slice(0, rowsMax);
@@ -108,7 +108,8 @@ export function TransfersPanel(): JSX.Element | null {
   return (
     <Panel title="Uploads and downloads" aside={aside}>
       <p role="status">
-        {counted(all.length, "file")}: {groups.map(([phase, some]) => `${some.length} ${phase}`).join(", ")}
+        {counted(all.length, "file")}:{" "}
+        {groups.map(([phase, some]) => `${some.length} ${phase === "asking" ? "waiting for your answer" : phase}`).join(", ")}
       </p>
       <ul class="restores">
         {rows.map((transfer) => (

@@ -20,7 +20,10 @@ export interface Place {
 
 export function usePlace(): Place {
   const { query } = useLocation();
-  return { path: query["path"] ?? "", snapshot: query["snapshot"] ?? "" };
+  const { path = "", snapshot = "" } = query;
+  // A mount shows a snapshot at DIRECTORY/.snapshots/NAME, and people copy such paths.
+  const [, above, name = "", below = ""] = /^(.*?)\/\.snapshots(?:\/+([^/]*)(.*))?$/s.exec(path) ?? [];
+  return above === undefined ? { path, snapshot } : { path: above + below, snapshot: name };
 }
 
 /** What the place is, for the panels that do not show its entries. */

@@ -42,10 +42,11 @@ const withheldKeys: NamedKeys = {
 };
 
 /** The texts of these errors name steps and inode numbers. */
-function forPeople(reason: unknown): unknown {
+function forPeople(reason: unknown, { mayReplace }: Sender): unknown {
   const say = (text: string, next: string): CfsError => new CfsError((reason as CfsError).code, text, { cause: reason, details: { next } });
-  if (hasCode(reason, "QUOTA")) return say("a quota has no space for this file", "delete files, or raise the quota");
-  if (hasCode(reason, "NO_SPACE")) return say("the drives have no space for this file", "delete files, or add a drive");
+  const what = mayReplace ? "this file; until it has replaced the old one, both need space" : "this file";
+  if (hasCode(reason, "QUOTA")) return say(`a quota has no space for ${what}`, "delete files, or raise the quota");
+  if (hasCode(reason, "NO_SPACE")) return say(`the drives have no space for ${what}`, "delete files, or add a drive");
   if (hasCode(reason, "NOT_PERMITTED")) return say("the file or its directory is locked", "see its retention, or use another name");
   if (hasCode(reason, "ACCESS_DENIED"))
     return say("the owner of the directory or the bucket may not write here", "change the mode on a mount, or use another directory");
@@ -68,7 +69,7 @@ export class FileMover {
     try {
       await upload(this.#parts.vfs, this.#service, { ...place, line: await this.#lineTo(place) }, sender);
     } catch (reason) {
-      throw forPeople(reason);
+      throw forPeople(reason, sender);
     }
   }
 

@@ -40,6 +40,7 @@ interface Entry {
   readonly asker: Asker;
   /** Of a download, in bytes. Null for an upload. */
   readonly name: string | null;
+  readonly path: string;
 }
 
 type Json = Readonly<Record<string, unknown>>;
@@ -140,14 +141,22 @@ export class TransferRoutes {
       throw new CfsError("BUSY", "too many uploads and downloads run", { details: { next: "wait for them, and try again" } });
   }
 
+  /** A page that has gone may not have said so, and its upload holds the space of the retry. */
+  async #endEarlierUploads({ cookie }: Asker, path: string): Promise<void> {
+    const earlier = [...this.#running.values()].filter((one) => one.name === null && one.asker.cookie === cookie && one.path === path);
+    for (const { transfer } of earlier) transfer.stop(new CfsError("INTERRUPTED", "you have begun another upload to this path"));
+    await Promise.allSettled(earlier.map(({ transfer }) => transfer.whenOver()));
+  }
+
   async #begin(isUpload: boolean, json: Json, asker: Asker): Promise<TransferBegun> {
     const { path, upload } = isUpload ? uploadOf(json, asker.address) : { path: textOf(json, "path"), upload: null };
     const snapshot = textOf(json, "snapshot");
     const plan = await asker.plan({ path, snapshot, isUpload });
+    if (isUpload) await this.#endEarlierUploads(asker, plan.path);
     this.#mustHaveRoom(asker);
     const [id, place] = [randomBytes(24).toString("base64url"), placeOf(plan)];
     const transfer = new Transfer(this.#parts.clock, upload?.sizeBytes ?? 0, asker.lostAccess);
-    const entry = { transfer, asker, name: isUpload ? null : (place.names.at(-1) ?? "") };
+    const entry = { transfer, asker, path: plan.path, name: isUpload ? null : (place.names.at(-1) ?? "") };
     this.#running.set(id, entry);
     const end = (outcome: CfsError | null): void => {
       this.#running.delete(id);
