@@ -3,7 +3,6 @@
  * is the reverse. What runs on it is in node.ts, and what it runs in one epoch is in
  * service.ts.
  */
-import { trustService } from "@cfs/api";
 import { ClusterTime } from "@cfs/cluster";
 import type { JoinOptions } from "@cfs/cluster";
 import {
@@ -24,7 +23,7 @@ import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool,
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, setWindowBudget, trimMemory } from "@cfs/native";
-import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
+import { RpcServer, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
@@ -60,7 +59,7 @@ import { LockedKeys } from "./trust/locked-keys.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress, reachableAt } from "./trust/reachable.ts";
-import { trustHandlers } from "./trust/trust-handlers.ts";
+import { trustRoutes } from "./trust/trust-routes.ts";
 
 export interface ServerOptions
   extends
@@ -295,7 +294,7 @@ async function listen(node: Node, parts: NodeParts, options: ListenOptions): Pro
   await mustBeMember(node.memberView, options.seeds);
   const { clock, io, choice } = parts;
   const trust = parts.trust();
-  const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));
+  const trusting = trustRoutes(clock, trust, () => node.clients);
   const admin = adminCallsOf(node, parts, options, onShutdown);
   return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),

@@ -14,6 +14,7 @@ import { mayCall } from "@cfs/trust";
 import { callRefusal } from "../trust/call-refusal.ts";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { LinkParts } from "./links.ts";
+import { noCertificates } from "../trust/trust-routes.ts";
 
 export interface JsonCallParts extends Pick<LinkParts, "clock" | "trust"> {
   readonly logger: Logger;
@@ -55,7 +56,7 @@ export async function readJson(request: IncomingMessage): Promise<Readonly<Recor
 function handlerOf(parts: JsonCallParts, name: CallName): AnyHandler {
   if (name in adminService) return parts.calls[name as keyof AdminService] as AnyHandler;
   if (parts.trustCalls !== undefined) return parts.trustCalls[name as keyof TrustService] as AnyHandler;
-  throw new CfsError("NOT_SUPPORTED", "this server has no certificates", { details: { next: "make a cluster of it: cfs server init" } });
+  throw noCertificates("NOT_SUPPORTED");
 }
 
 /** An older coordinator refuses a method that it does not know, as if this node lacked a right. */

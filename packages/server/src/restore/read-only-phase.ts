@@ -2,7 +2,7 @@
  * Serves mounts while a restore runs, on the port of the server that follows it. A request waits
  * only for its own shard. The mounts keep their sessions, so their open files stay valid.
  */
-import { adminService, trustService } from "@cfs/api";
+import { adminService } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
 import { CfsError, ownVersion, silentLogger } from "@cfs/core";
 import type { ClientId, SegmentId } from "@cfs/core";
@@ -21,7 +21,7 @@ import { connectionsOfThisProcess } from "../process-limits.ts";
 import type { TrustLog } from "../trust/cluster-trust.ts";
 import { NodeTrust, serveAlone } from "../trust/node-trust.ts";
 import type { FirstTokens } from "../trust/node-trust.ts";
-import { trustHandlers } from "../trust/trust-handlers.ts";
+import { trustRoutes } from "../trust/trust-routes.ts";
 import type { RestoredDrives } from "./restored-drives.ts";
 
 export interface ReadOnlyPhase extends AsyncDisposable {
@@ -64,7 +64,7 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
     open,
     findSnapshots: async (ino) => (await snapshots.showing(ino)).map((snapshot) => ({ ...snapshot, ino })),
   });
-  const trusting = trust === null ? [] : serveUnary(machine, trustService, trustHandlers({ trust, mounts: () => [] }));
+  const trusting = trustRoutes(machine.clock, trust, () => []);
   const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {
     onConnection: (connection, service) => (service === "Session" ? sessions.accept(connection) : sessions.hangUp(connection)),
     routes: [...serveUnary(machine, adminService, adminHandlers()), ...trusting],
