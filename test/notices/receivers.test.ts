@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { createServer } from "node:https";
-import { createServer as createSilent } from "node:net";
+import { createServer as createTcpServer } from "node:net";
 import type { AddressInfo, Server } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { silentLogger } from "@cfs/core";
@@ -74,6 +74,13 @@ test.each(["smtps", "smtp", "smtp+plain"] as const)("a name stays text in a mail
 test("each mistake with a mail server is refused with its cause", async () => {
   await using server = await MailServer.listen();
   await using plain = await MailServer.listen("smtp+plain");
+  // It agrees to STARTTLS, and then goes on without TLS.
+  await using pretender = createTcpServer((socket) => {
+    socket.on("error", () => socket.destroy()).write("220 hello\r\n");
+    socket.on("data", (bytes) => socket.write(String(bytes).startsWith("STARTTLS") ? "220 go on\r\n" : "250 this is all right\r\n"));
+  });
+  const port = await freePort();
+  await once(pretender.listen(port, "127.0.0.1"), "listening");
   const by = (url: string): NewTarget => mailTo(server, { url });
   const cases: [NewTarget, RegExp][] = [
     [mailTo(server, { password: "hidden" }), /refuses the user or the password: 535/],
@@ -85,8 +92,9 @@ test("each mistake with a mail server is refused with its cause", async () => {
     [mailTo(server, { ca: "hidden" }), /no certificate in PEM/],
     [by(server.url.replace("127.0.0.1", "localhost")), /certificate .* does not match/],
     [by(plain.url), /no password .* without TLS/],
-    [by(plain.url.replace("+plain", "")), /refuses STARTTLS/],
-    [by(plain.url.replace("+plain", "s")), /does not begin with TLS/],
+    [by(plain.url.replace("+plain", "")), /refuses STARTTLS.*without TLS, use smtp\+plain:/],
+    [by(plain.url.replace("+plain", "s")), /does not begin with TLS.*use smtp:.*use smtp\+plain:/],
+    [by(`smtp://127.0.0.1:${port}`), /does not begin with TLS.*for a mail server without TLS, use smtp\+plain:/],
     [by(`smtps://127.0.0.1:${await freePort()}`), /refuses the connection/],
   ];
   for (const [target, cause] of cases) expect.soft(await refusal(target)).toMatch(cause);
@@ -125,7 +133,7 @@ test.each([
 
 test.each(["smtp", "smtps", "http"])("a silent receiver of %s has a deadline", async (scheme) => {
   const port = await portOf(
-    createSilent((socket) => {
+    createTcpServer((socket) => {
       socket.on("error", () => undefined).resume();
       if (scheme === "smtp") clock.advance(30_000);
       else socket.once("data", () => clock.advance(30_000));

@@ -10,12 +10,16 @@ export function failure(text: string, next: string): CfsError {
   return new CfsError("INVALID", lineOf(text, 400), { details: { next } });
 }
 
-export function connectionFailure(host: string, message: string): CfsError {
+/** `withoutTls` is the advice for a host that does not speak TLS. */
+export function connectionFailure(
+  host: string,
+  message: string,
+  withoutTls: string = "check the port and the scheme of the URL",
+): CfsError {
   if (/ENOTFOUND|EAI_AGAIN/.test(message))
     return failure(`the name of ${host} is not found`, "check its spelling, and the DNS of this machine");
   if (message.includes("ECONNREFUSED")) return failure(`${host} refuses the connection`, "check the port, and that the service runs");
-  if (/wrong version number|packet length too long/.test(message))
-    return failure(`${host} does not begin with TLS`, "check the port; for a mail server with STARTTLS, use smtp://");
+  if (/wrong version number|packet length too long/.test(message)) return failure(`${host} does not begin with TLS`, withoutTls);
   if (/certificate/i.test(message))
     return failure(
       `the certificate of ${host} is not accepted: ${message.split(";")[0]}`,

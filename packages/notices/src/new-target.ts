@@ -104,7 +104,10 @@ function mailTarget(url: URL, route: Route): CheckedTarget {
     refuse(`a mail needs 1 to ${recipientsMax} recipients`, "name them with --mail");
   if ((user === "") !== (password === "")) refuse("a login needs both a user and a password", "give --user and --password-file");
   if (password !== "" && url.protocol === "smtp+plain:")
-    refuse("cfs sends no password to a mail server without TLS", "use smtps:// or smtp://");
+    refuse(
+      "cfs sends no password to a mail server without TLS",
+      "leave out the user and the password; if the server has TLS, use smtps:// or smtp://",
+    );
   const to = [...new Set(route.to.map(addressOf))];
   // Most providers accept only the address of the account as the sender.
   const from = addressOf(route.from || (user.includes("@") ? user : (to[0] as string)));

@@ -52,6 +52,13 @@ class Bed {
   }
 }
 
+test("a critical message has the faults that have begun while it waited", async () => {
+  const bed = await Bed.with();
+  expect(await bed.see(20, fault("a"))).toEqual([]);
+  expect(await bed.see(15, fault("a", { level: "critical" }), fault("b"), fault("lag", { isPassing: true }))).toHaveLength(1);
+  expect(bed.inbox.messages.at(-1)?.changes.map(({ subject }) => subject)).toEqual(["a", "b"]);
+});
+
 test("a cause is sent when it has lasted, when it gets critical, and when it has ended", async () => {
   const bed = await Bed.with();
   expect([await bed.see(20, fault("a")), await bed.see(400), await bed.see(20, fault("a"))]).toEqual([[], [], []]);

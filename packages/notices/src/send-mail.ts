@@ -41,8 +41,10 @@ function withoutPassword(text: string, { user, password }: Route): string {
 function mailFailure(place: string, route: Route, reason: unknown): CfsError {
   const { code, command, response = "", responseCode, recipient = route.to.join(", ") } = reason as SmtpError;
   const refuses = (what: string, next: string): CfsError => failure(`${place} refuses ${what}: ${withoutPassword(response, route)}`, next);
-  if (responseCode === undefined) return connectionFailure(place, withoutPassword(textOf(reason), route));
-  if (command === "STARTTLS") return refuses("STARTTLS", "use smtps://, or smtp+plain:// for a relay without TLS");
+  const other = new URL(route.url).protocol === "smtps:" ? "with STARTTLS, use smtp://; for one " : "";
+  const withoutTls = `check the port; for a mail server ${other}without TLS, use smtp+plain://`;
+  if (responseCode === undefined) return connectionFailure(place, withoutPassword(textOf(reason), route), withoutTls);
+  if (command === "STARTTLS") return refuses("STARTTLS", withoutTls);
   if (responseCode < 500) return refuses("the mail for now", "try again later");
   if (code === "EAUTH" && route.oauth !== undefined) return refuses("the token", "check that the client may send as the mailbox in --user");
   if (code === "EAUTH")

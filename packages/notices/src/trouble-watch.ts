@@ -154,7 +154,10 @@ export class TroubleWatch {
       // The servers of a rack come back one by one.
       return holdsMs[one.isPassing === true ? "passing" : wasCovered ? "uncovered" : "usual"] - seenMs;
     };
-    return news.some((one) => leftMs(one) <= 0) ? news.filter((one) => leftMs(one) <= togetherMs) : [];
+    const ripe = news.filter((one) => leftMs(one) <= 0);
+    // Several faults together make files unreadable, and only one of them is called critical.
+    const withinMs = ripe.some(({ level }) => level === "critical") ? holdsMs.usual : togetherMs;
+    return ripe.length > 0 ? news.filter((one) => leftMs(one) <= withinMs) : [];
   }
 
   #begin(finding: Finding, old: Trouble | undefined, stamp: number, nowMs: number): Trouble {
