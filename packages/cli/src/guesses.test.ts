@@ -72,6 +72,13 @@ test.each([
   ["admin restore a", "trash restore PATH"],
   ["quota set /a 10G", "cfs admin quota set /projects/a --bytes"],
   ["mail add a@example.org", "cfs admin notify add ops --mail"],
+  ["set quota=10M /a", "cfs policy set PATH SETTINGS"],
+  ["policy set quota=10M /a", "the directory comes before its settings"],
+  ["admin snapshot restore one /a/file", "--path <path>"],
+  ["admin snapshot create /a one", "such as --name <name>"],
+  ["admin snapshot schedule /a hourly", "--every hourly"],
+  ["mount 127.0.0.1:1 /a", "--server <addresses>"],
+  ["admin tier evict /a", "setfattr -n user.cfs.tier -v s3 DIR; there are: status, set, flush"],
   ["disks replace 1 /new", "cfs admin drive replace DRIVE DIR"],
 ])("cfs %s leads to %s", async (line, hint) => {
   expect(await cfs(line)).toEqual({ code: 2, text: expect.stringContaining(hint) as unknown });

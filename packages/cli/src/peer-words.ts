@@ -72,7 +72,7 @@ const rows: readonly (readonly [words: string, ...meanings: string[]])[] = [
 
   ["list", "ls"],
   ["new, make, take", "create"],
-  ["set", "add"],
+  ["set", "policy set", "add"],
   ["change, edit, update, modify, enable, on", "set"],
   ["disable", "off"],
   ["destroy, del", "remove"],
@@ -83,3 +83,8 @@ const rows: readonly (readonly [words: string, ...meanings: string[]])[] = [
 export const peerWords: ReadonlyMap<string, readonly string[]> = new Map(
   rows.flatMap(([words, ...meanings]) => words.split(", ").map((word) => [word, meanings] as const)),
 );
+
+/** What people take for a command, and cfs does in another way. */
+export const adviceByLine: ReadonlyMap<string, string> = new Map([
+  ["cfs admin tier evict", "cfs evicts by itself when the drives fill up; to evict a directory: setfattr -n user.cfs.tier -v s3 DIR"],
+]);

@@ -13,7 +13,8 @@ import { groupByTask, taskHelp } from "./help-groups.ts";
 import { logLevelFlag } from "./input/log-level-option.ts";
 import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
-import { addSiblingVerbs, isVerb, safeExample, withSafeHint } from "./verbs.ts";
+import { adviceByLine } from "./peer-words.ts";
+import { addSiblingVerbs, isVerb, safeExample, valueFlags, withSafeHint } from "./verbs.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
 export type CommandFactory = (ui: Ui, ended: Ended) => Command;
@@ -103,7 +104,18 @@ function refuse(command: Command, path: string, reason: CommanderError): never {
   if (reason.exitCode === 0) throw reason;
   const message = reason.code === "commander.help" ? "a command is missing" : reason.message.replace(/^error: /, "").replaceAll("\n", " ");
   const example = safeExample(command, /^unknown option '--([a-z-]+)/.exec(message)?.[1]);
-  throw new UsageError(withSafeHint(message, command), `${example === undefined ? "" : `for example: ${example}; `}see: ${path} --help`);
+  const flags = reason.code === "commander.excessArguments" ? valueFlags(command) : [];
+  // The commands right below cfs and cfs admin are too many for one line.
+  const verbs =
+    reason.code === "commander.unknownCommand" && !/^cfs(?: admin)?$/.test(path) ? command.commands.map((one) => one.name()) : [];
+  const hints = [
+    adviceByLine.get(`${path} ${command.args[0]}`),
+    flags.length > 0 && `a further value needs its flag, such as ${flags.join(" or ")}`,
+    verbs.length > 0 && !message.includes("Did you mean") && `there are: ${verbs.join(", ")}`,
+    example !== undefined && `for example: ${example}`,
+    `see: ${path} --help`,
+  ];
+  throw new UsageError(withSafeHint(message, command), hints.filter(Boolean).join("; "));
 }
 
 /**

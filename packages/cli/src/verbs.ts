@@ -41,6 +41,8 @@ const destructive: ReadonlySet<string> = new Set(
   ].flatMap((line) => line.split(" ")),
 );
 
+const valueFlagsMax = 4;
+
 /** A command that takes an argument itself gets none, because `show` could be a directory there. */
 export function addSiblingVerbs(group: Command): void {
   if (group.registeredArguments.length > 0) return;
@@ -69,6 +71,15 @@ export function safeExample(command: Command, flag = ""): string | undefined {
   const safe = (one: Command): string[] => examplesOf(one).filter((line) => !line.split(" ").some((word) => destructive.has(word)));
   const hasWord = (line: string): boolean => line.split(" ").some((word) => word === `--${flag}` || word === flag);
   return (flag === "" ? undefined : [command, ...siblings].flatMap(safe).find(hasWord)) ?? safe(command)[0];
+}
+
+/** For a word too many: the flags that take a value in the examples of a command. */
+export function valueFlags(command: Command): string[] {
+  const names = new Set(examplesOf(command).flatMap((line) => line.split(" ")));
+  const options = [...names].flatMap((name) =>
+    command.options.filter(({ long, required }) => required && long === name && !destructive.has(name)),
+  );
+  return options.slice(0, valueFlagsMax).map(({ flags }) => flags.replace(/^-\w, /, ""));
 }
 
 /** Commander chooses its hints by spelling alone. `message` ends with them. */

@@ -83,6 +83,9 @@ async function runVersions(text: string, flags: ServerFlags, ui: Ui): Promise<vo
     ]);
     if (versions.length > 0) ui.table(["snapshot", "made", "mode", "owner", "size", "modified", ""], versions);
     if (deleted.length > 0) ui.table(["id in the trash", "deleted", "size"], deleted);
+    const [older, gone] = [reply.versions.find(({ isCurrent }) => !isCurrent), reply.deleted[0]];
+    if (older !== undefined) ui.print(`to restore a version: cfs admin snapshot restore ${older.snapshot} --path ${shellWord(text)}`);
+    if (gone !== undefined) ui.print(`to restore a deleted one: cfs admin trash restore ${shellWord(text)} --id ${gone.id}`);
     if (versions.length + deleted.length === 0) ui.print(`neither a snapshot nor the trash has ${reply.path}`);
   });
 }

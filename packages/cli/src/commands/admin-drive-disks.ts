@@ -5,7 +5,8 @@ import { oneOf, shellWord } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { shortId } from "../admin/server-status.ts";
-import { flag, parseHexId, UsageError } from "../input/parse.ts";
+import { parseDriveOrSerial } from "../input/drive-word.ts";
+import { flag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -57,7 +58,7 @@ export function locateCommand(ui: Ui): Command {
       ["cfs admin drive locate ZL2K8Q4M --light on", "by its serial number; the light of its slot goes on"],
     ],
   })
-    .argument("<drive>", "the first digits of its id, its directory, or the serial number of its disk", parseHexId)
+    .argument("<drive>", "the first digits of its id, its directory, or the serial number of its disk", parseDriveOrSerial)
     .addOption(new Option("--light <state>", "switch the light of its slot in an enclosure").choices(["on", "off"]))
     .action((word: string, flags: LocateFlags) => runLocate(word, flags, ui));
 }

@@ -6,14 +6,15 @@ import { resolve } from "node:path";
 import { usedText } from "@cfs/api";
 import type { Drive, StatusReply } from "@cfs/api";
 import { isFailing } from "@cfs/api/disk-texts";
-import { CfsError, formatCount, parseDriveClass, shownText } from "@cfs/core";
+import { CfsError, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { printDisksOfDrives } from "../admin/disk-tables.ts";
 import { runJob } from "../admin/run-job.ts";
 import { insistOnRepeatable } from "../admin/insist.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
-import { flag, numberBetween, parseHexId, parsePath } from "../input/parse.ts";
+import { parseDrive } from "../input/drive-word.ts";
+import { flag, numberBetween, parsePath } from "../input/parse.ts";
 import { classesNear } from "../input/plan-values.ts";
 import { followWork } from "../output/follow-work.ts";
 import type { Ui } from "../output/output.ts";
@@ -100,7 +101,7 @@ export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): 
     ui.result({ drive, isDone: flags.wait && isMoved }, () => {
       if (!flags.wait) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) gives its data to the others; see: cfs admin status`);
       else if (isMoved) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is empty now; you can remove it`);
-      else ui.print(`drive ${shortId(drive.driveId)} (${drive.path}): some data could not be moved; the drive stays`);
+      else ui.print(`drive ${shortId(drive.driveId)} (${drive.path}): some data could not be moved; the drive stays, so keep its disk`);
     });
     return isMoved;
   });
@@ -126,8 +127,14 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
       flags.wait && old !== undefined
         ? await follow({ server }, { label: `rebuilding onto ${shortId(drive.driveId)}`, driveId: old.driveId }, ui)
         : true;
+    const staying = isDone
+      ? undefined
+      : (await insistOnRepeatable(() => admin.driveList())).drives.find(({ driveId }) => driveId === old?.driveId);
     ui.result({ drive, fragments, isBack, isDone: flags.wait && isDone }, () => {
-      ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${replaceEnd({ isBack, isDone, fragments, wait: flags.wait })}`);
+      ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${replaceEnd({ isBack, isDone, staying, wait: flags.wait })}`);
+      if (staying === undefined) return;
+      ui.print(`KEEP the old disk: drive ${shortId(staying.driveId)} stays in the cluster, because files may need it`);
+      ui.print("if it or another drive is missing, bring it back; then the replacement goes on by itself");
     });
     return isDone;
   });
@@ -137,15 +144,17 @@ interface ReplaceEnd {
   /** The directory held the drive that was to be replaced. */
   readonly isBack: boolean;
   readonly isDone: boolean;
-  readonly fragments: number;
+  /** The old drive, if the cluster keeps it because data depends on it. */
+  readonly staying: Drive | undefined;
   readonly wait: boolean;
 }
 
-function replaceEnd({ isBack, isDone, fragments, wait }: ReplaceEnd): string {
+function replaceEnd({ isBack, isDone, staying, wait }: ReplaceEnd): string {
   if (isBack) return "is the same drive as before and is in service again; the server repairs what it missed";
-  if (!wait) return "gets the data of the old drive; see: cfs admin status";
-  if (!isDone) return "has replaced the old drive, but some fragments could not be rebuilt; see: cfs admin status";
-  return `has replaced the old drive; all data is redundant again${fragments === 0 ? "" : ` (${formatCount(fragments)} fragments)`}`;
+  if (!wait) return "gets the data of the old drive; keep the old disk until that has ended; see: cfs admin status";
+  if (isDone) return "has replaced the old drive; all data is redundant again";
+  if (staying === undefined) return "has replaced the old drive, but some data is not rebuilt yet; see: cfs admin status";
+  return "is added, but cannot get all data of the old drive yet; see: cfs admin status";
 }
 
 const driveArgument = "the first digits of its id, or its directory, as in `cfs admin drive list`";
@@ -191,7 +200,7 @@ function setCommand(ui: Ui): Command {
     .argument("<drive...>", driveArgument)
     .requiredOption("--class <name>", "nvme, ssd, hdd, a name of your own, or auto", flag(parseDriveClass))
     .action(async (words: string[], flags: ServerFlags & { readonly class: string }) => {
-      const request = { drives: words.map((word) => parseHexId(word)), driveClass: flags.class };
+      const request = { drives: words.map((word) => parseDrive(word)), driveClass: flags.class };
       const { drives } = await withAdmin(flags.server, ui, (admin) => admin.driveSet(request));
       const meant = classesNear(request.driveClass);
       if (meant.length > 0) ui.note(`${request.driveClass} is now a class of your own; did you mean ${meant.join(" or ")}?`);
@@ -208,7 +217,7 @@ function removeCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin drive remove /srv/d3 --force", "forget the drive now, and rebuild its data from the others"],
     ],
   })
-    .argument("<drive>", driveArgument, parseHexId)
+    .argument("<drive>", driveArgument, parseDrive)
     .option("--force", "forget the drive without moving its data; what only a failed drive had is lost")
     .option("--no-wait", "return at once; the server continues")
     .action((drive: string, flags: RemoveFlags) => exitByHealth(ended, runDriveRemove(drive, flags, ui)));
@@ -220,7 +229,7 @@ function replaceCommand(ui: Ui, ended: Ended): Command {
     description: "replace a drive by an empty directory, and move or rebuild its data there",
     examples: [["cfs admin drive replace 3f2a91bc /srv/new", "shows the progress and waits until all data is redundant"]],
   })
-    .argument("<drive>", driveArgument, parseHexId)
+    .argument("<drive>", driveArgument, parseDrive)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .option("--no-wait", "return at once; the server continues")
     .action((drive: string, dir: string, flags: WaitFlags) => exitByHealth(ended, runDriveReplace(drive, dir, flags, ui)));

@@ -7,7 +7,8 @@ import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { chooseServers, parseTarget } from "../admin/hosts.ts";
 import { clusterPath } from "../input/cluster-path.ts";
-import { parseHexId, UsageError } from "../input/parse.ts";
+import { parseDrive } from "../input/drive-word.ts";
+import { UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
@@ -23,7 +24,7 @@ async function runPreview(change: Change, word: string, flags: PreviewFlags, ui:
   const target = ofServers.includes(change) ? parseTarget(word) : null;
   const reply = await withAdmin(server, ui, async (admin) => {
     const servers = target === null ? [] : (await chooseServers(admin, target)).numbers;
-    return admin.preview({ change, servers, name: change === "remove-drive" ? parseHexId(word) : word, path });
+    return admin.preview({ change, servers, name: change === "remove-drive" ? parseDrive(word) : word, path });
   });
   const move = `${formatBytes(reply.moveBytes)} would move to ${counted(reply.driveCount, "drive")} with ${formatBytes(reply.freeBytes)} free`;
   ui.result(reply, () => ui.print(`the servers would accept this; ${reply.moveBytes === 0 ? "no data would move" : move}`));

@@ -7,7 +7,8 @@ import { counted, formatBytes, formatCount, shownText } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
 import { runJob } from "../admin/run-job.ts";
-import { flag, orNoLimit, parseHexId, parseRate } from "../input/parse.ts";
+import { parseDrive } from "../input/drive-word.ts";
+import { flag, orNoLimit, parseRate } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -98,7 +99,7 @@ export function adminScrubCommand(ui: Ui, ended: Ended): Command {
       ["cfs admin scrub --drive 3f2a91bc", "only the data on one drive"],
     ],
   })
-    .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseHexId)
+    .option("--drive <drive>", "only this drive: the first digits of its id, or its directory", parseDrive)
     .option("--rate <rate>", "the maximum speed in bytes per second (default: no limit)", flag(orNoLimit(parseRate)))
     .addOption(new Option("--stop", "stop the scrub that was started elsewhere, such as in the dashboard").conflicts(["drive", "rate"]))
     .action((flags: ScrubFlags) => (flags.stop ? stopScrub(flags, ui) : exitByHealth(ended, runScrub(flags, ui))));

@@ -67,7 +67,10 @@ function withVerb(words: readonly string[], flags: ScheduleFlags): { readonly pa
   if (path === undefined) return { path: words[0], flags };
   if (rest.length === 0 && isBare && /^(?:remove|delete|rm|off)$/.test(first)) return { path, flags: { ...flags, remove: true } };
   if (rest.length === 0 && flags.remove === undefined && /^(?:set|create|add)$/.test(first)) return { path, flags };
-  throw new UsageError("too many arguments; a schedule has one directory", "see: cfs admin snapshot schedule --help");
+  throw new UsageError(
+    "too many arguments; a schedule has one directory",
+    "say how often with --every, such as: cfs admin snapshot schedule DIR --every hourly --keep 24",
+  );
 }
 
 export function snapshotScheduleCommand(ui: Ui, ended: Ended): Command {

@@ -1,6 +1,6 @@
 /** `cfs admin snapshot`: makes, lists and deletes the snapshots of directories. */
 import type { SnapshotCreateReply, SnapshotInfo, SnapshotListReply } from "@cfs/api";
-import { formatBytes, mountName, nameByTime, shownMoment, snapshotName } from "@cfs/core";
+import { CfsError, formatBytes, mountName, nameByTime, shellWord, shownMoment, snapshotName } from "@cfs/core";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -28,6 +28,14 @@ async function snapshotsOf(server: ServerAddress, ui: Ui, waitMs = 0): Promise<S
   return insistOnRepeatable(() => withAdmin(server, ui, (admin) => admin.snapshotList({ waitMs })));
 }
 
+/** ZFS writes DIRECTORY@NAME. A directory may have such a name, so it is tried first. */
+function withNameHint(reason: unknown, text: string): unknown {
+  const [, directory, name = ""] = /^(.+)@([\w.-]+)$/.exec(text) ?? [];
+  if (directory === undefined || !(reason instanceof CfsError) || reason.code !== "NOT_FOUND") return reason;
+  const next = `the name of a snapshot needs --name: cfs admin snapshot create ${shellWord(directory)} --name ${name}`;
+  return new CfsError(reason.code, reason.text, { cause: reason, details: { next } });
+}
+
 async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void> {
   const { server, path } = await clusterPath(text, flags.server);
   const { snapshots: before } = await snapshotsOf(server, ui);
@@ -40,7 +48,9 @@ async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void
     return { snapshot, unflushed: [] };
   };
   const create = (): Promise<SnapshotCreateReply> => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name }));
-  const reply = await insist(create, { code: "EXISTS", result: madeUnheard });
+  const reply = await insist(create, { code: "EXISTS", result: madeUnheard }).catch((reason: unknown) => {
+    throw withNameHint(reason, text);
+  });
   ui.result(reply, () => ui.print(`made the snapshot ${name} of ${reply.snapshot.path}; it is in .snapshots/${name} of that directory`));
   for (const mount of reply.unflushed)
     ui.note(`the mount ${mountName(mount)} did not answer; the snapshot lacks the changes that it had not sent`);

@@ -88,6 +88,8 @@ async function warnOfIdleAge(server: ServerAddress, path: string, ui: Ui): Promi
 }
 
 async function runSet(text: string, words: Omit<PolicyWish, "path">, flags: PlaceFlags, ui: Ui): Promise<void> {
+  if (/^[a-z.-]+=/.test(text) && words.set.some((word) => !word.includes("=")))
+    throw new UsageError("the directory comes before its settings", "for example: cfs policy set /projects/a quota.bytes=10G");
   // A wrong word is wrong usage, also without a server.
   const given = parseSettings(words.set);
   const { server, path } = await placeOf(text, flags, ui);

@@ -1,6 +1,6 @@
 /** `cfs trash`: a user's deleted files. The mount does the work, with the rights of that user. */
 import { basename, dirname, join, resolve } from "node:path";
-import { countBetween, formatBytes, formatCount, placeOf, shownMoment, shownText } from "@cfs/core";
+import { CfsError, countBetween, formatBytes, formatCount, placeOf, shellWord, shownMoment, shownText } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount/calls";
 import type { Restored, TrashItem, TrashListed, TrashProgress, TrashTotals } from "@cfs/mount";
@@ -102,13 +102,22 @@ async function withProgress<Result>(mount: MountEntry, request: { method: string
   return await callMount<Result, TrashProgress>(mount, request, { signal: ui.signal, onProgress });
 }
 
+/** Without a trash, a snapshot may still have the file. */
+function withVersionsHint(reason: unknown, path: string): unknown {
+  if (!(reason instanceof CfsError) || !reason.text.includes("your trash has no")) return reason;
+  const next = `a snapshot may have it: cfs admin versions ${shellWord(path)}; to see your trash: cfs trash list`;
+  return new CfsError(reason.code, reason.text, { cause: reason, details: { next } });
+}
+
 async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
   const { mount, path } = await placeIn(text, flags);
   const target = flags.to === undefined ? null : await placeIn(flags.to, flags);
   if (target !== null && target.mount.mountpoint !== mount.mountpoint) throw new UsageError(`--to must be a path in ${mount.mountpoint}`);
   const sinceSec = flags.since === undefined ? null : Math.floor(flags.since / 1000);
   const args = { path, to: target?.path, id: flags.id, sinceSec };
-  const result = await withProgress<Restored>(mount, { method: "trashRestore", args }, "restoring", ui);
+  const result = await withProgress<Restored>(mount, { method: "trashRestore", args }, "restoring", ui).catch((reason: unknown) => {
+    throw withVersionsHint(reason, localPaths(mount)(path));
+  });
   const { restoredCount, olderCount, takenCount, refusedCount, firstRefusal } = result;
   ui.result(result, () => {
     ui.print(`restored ${entriesText(restoredCount)} to ${localPaths(mount)(target?.path ?? path)}`);

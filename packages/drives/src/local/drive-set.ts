@@ -332,7 +332,10 @@ export class DriveSet {
     const known = this.#members.find(({ drive }) => drive?.path === path);
     // A command that stopped halfway is given again.
     if (known?.exit === "stays") return known;
-    if (known !== undefined) throw new CfsError("EXISTS", `${path} is a drive that leaves this server; see: cfs admin status`);
+    if (known !== undefined)
+      throw new CfsError("EXISTS", `${path} is a drive already, and gives its data to the others`, {
+        details: { next: "it needs no command; keep it in place until it has left; see: cfs admin status" },
+      });
     if (this.#parts.hasSecrets()) await mustBePrivate([path]);
     return this.#take(path, (parts, owner) =>
       openOrFormat(

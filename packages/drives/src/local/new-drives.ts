@@ -73,10 +73,9 @@ export async function openOrFormat(parts: DriveParts, path: string, owner: Drive
     return Drive.format(parts, path, owner);
   }
   if (removedIds.includes(identity.driveId)) {
-    throw new CfsError(
-      "EXISTS",
-      `${path} is drive ${identity.driveId}, which was removed from this server; empty the directory to use it as a new drive`,
-    );
+    throw new CfsError("EXISTS", `${path} is drive ${identity.driveId}, which was removed from this server`, {
+      details: { next: "empty the directory to use it as a new drive" },
+    });
   }
   return Drive.open(parts, path, owner);
 }

@@ -177,10 +177,9 @@ export async function checkNew(io: Io, path: string): Promise<void> {
   const names = await namesIn(io, path);
   if (names.includes(identityName)) {
     const { clusterId, nodeId } = await readIdentity(io, path);
-    throw new CfsError(
-      "EXISTS",
-      `${path} is already a drive, of node ${nodeId} in cluster ${clusterId}; start it with: cfs server start --data ${path}`,
-    );
+    throw new CfsError("EXISTS", `${path} is already a drive, of node ${nodeId} in cluster ${clusterId}`, {
+      details: { next: `use an empty directory, or start this one with: cfs server start --data ${path}` },
+    });
   }
   let other = names.find((name) => !harmless.has(name) && !directories.some((directory) => directory === name));
   for (const name of directories) if (names.includes(name) && (await io.list(`${path}/${name}`)).length > 0) other ??= name;
