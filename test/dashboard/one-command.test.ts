@@ -79,6 +79,8 @@ test.skipIf(whySkipped("the dashboard") !== null)(
     await panel.choose({ note: "x".repeat(1 << 20) });
     await panel.press("Replace note");
     await pieces.whenHeld;
+    // A snapshot makes the server have the unnamed file, for which it keeps the session.
+    await site.admin("snapshot create /buckets --name tuesday");
     await server.crash();
     await pieces.release();
     await expect.poll(() => get(server, "note"), patiently).toBe("third");
