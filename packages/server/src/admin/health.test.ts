@@ -156,6 +156,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
   ["drives that are all silent", { silentMs: 12_400 }, "critical", /^no drive has answered for 12 s: everything waits/],
   ["no drive", { layout: null }, "critical", /no drive is healthy/],
   ["full drives", { availableBytes: 0 }, "critical", /writes return ENOSPC/],
+  ["a rest that no write fits", { availableBytes: 30_000, emptyBytes: 2 ** 30 }, "critical", /writes return ENOSPC/],
   [
     "a drive that others filled",
     { rooms: [{ path: "/d3", freeBytes: 3 << 20, reserveBytes: 30 << 20, hasBallast: false }] },

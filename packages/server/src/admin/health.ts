@@ -160,7 +160,7 @@ function criticalOf(facts: HealthFacts): Reason[] {
     found.push(reason("data-unreadable", text, { advice }));
   }
   if (!facts.layout) found.push(reasonOfLine("no-drive", "no drive is healthy, so nothing can be written; see: cfs admin drive list"));
-  if (facts.layout && facts.availableBytes <= 0) {
+  if (facts.layout && isFull(facts)) {
     const advice = [`delete files or ${addDrive}`, ...snapshotHints(facts)].join("; ");
     found.push(reason("space-full", "the drives are full, and writes return ENOSPC", { advice }));
   }
@@ -252,6 +252,11 @@ function noRedundancyReason({ drives }: HealthFacts): Reason {
   return reason("no-redundancy", "too few drives take new data, so it is stored without redundancy", { advice });
 }
 
+/** A write that does not fit takes nothing. So a rest below the size of one write can stay. */
+function isFull({ availableBytes, emptyBytes }: HealthFacts): boolean {
+  return availableBytes <= Math.min(1 << 20, emptyBytes / 100);
+}
+
 function lowSpaceReason(facts: HealthFacts): Reason {
   const fullness = fullnessOf(facts.fileSpace);
   const full = `the drives are ${fullText(fullness)}`;
@@ -279,7 +284,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
       );
   }
   const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
-  if (facts.availableBytes > 0 && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
+  if (!isFull(facts) && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
   if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
     found.push(
@@ -291,7 +296,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
   if (facts.unplacedFragments > 0) found.push(noPlaceReason(facts));
   if (facts.stateCopies < facts.stateCopiesWanted)
     found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`, { advice: copiesAdvice }));
-  if (facts.availableBytes > 0 && isLow) found.push(lowSpaceReason(facts));
+  if (!isFull(facts) && isLow) found.push(lowSpaceReason(facts));
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
