@@ -144,6 +144,7 @@ test.each(allSockets)("pushes arrive whole, and come back from a node that does 
   for (const connection of node.connections) connection.pause();
   vi.spyOn(node.connections, "push").mockImplementation((connection) => (queueMicrotask(() => connection.pause()), 0));
   let waitingCount = 150;
-  for (let at = 0; at < 150; at++) void push().then(() => waitingCount--);
+  const stalled = Array.from({ length: waitingCount }, () => push().then(() => waitingCount--));
   await expect.poll(() => [waitingCount, bed.threads.connectionCount], patiently).toEqual([0, 0]);
+  await Promise.all(stalled);
 });
