@@ -81,6 +81,15 @@ describe("names and attributes", () => {
     expect(bench.kernel.replies).toEqual([]);
   });
 
+  test("the handle of a removed file is stale, also before its FORGET has come", () => {
+    const bench = begin();
+    const { nodeid } = create(bench, "file");
+    expect(bench.call(opcode.lookup, nodeid, body(".")).error).toBe(0);
+    bench.call(opcode.unlink, 1, body("file"));
+    expect(bench.call(opcode.lookup, nodeid, body(".")).error).toBe(-errnoByCode.STALE_HANDLE);
+    expect(bench.vfs.nodes.get(Number(nodeid) as never)?.lookups).toBe(2);
+  });
+
   test("errors are the errno of the code", () => {
     const { call } = begin();
     expect(call(opcode.lookup, 1, body("none")).error).toBe(-2);

@@ -43,6 +43,11 @@ function lookup(context: Context, request: Request): void {
 
 function judgeFound(context: Context, directory: InodeNumber, name: Name, entry: Entry, threadId: number): Awaitable<Entry> {
   const { names } = context;
+  // The kernel has dropped the inode, but this request has passed its FORGET.
+  if (name === "." && entry.attributes.nlink === 0) {
+    forgetLookups(context, directory, 1);
+    throw new CfsError("STALE_HANDLE", `inode ${directory} was removed`);
+  }
   // Only the checks of rights tell one call from the next.
   const verdict = context.hasDefaultPermissions ? names.judge(directory, name, entry, threadId) : "found";
   if (verdict === "found") return names.found(directory, name, entry, threadId);
