@@ -1,12 +1,12 @@
 # Sourced by every system. Each one takes a verb (start, mount, remount, stop), keeps its files
-# below $DIR and mounts at $MNT. All run in a network namespace, on 10.77.0.1 to 10.77.0.6.
+# below $DIR and mounts at $MNT. All run in a network namespace, on 10.77.0.1 to 10.77.0.24.
 set -u
 DIR=${DIR:?set DIR to an empty scratch folder}; MNT=${MNT:-$DIR/mnt}; NETNS=${NETNS:-cfsbench}
 mkdir -p "$MNT"
 inside() { nsenter --net="/run/netns/$NETNS" "$@"; }
 if [ ! -e "/run/netns/$NETNS" ]; then
   ip netns add "$NETNS"; inside ip link set lo up
-  for n in 1 2 3 4 5 6; do inside ip addr add "10.77.0.$n/24" dev lo; done
+  for n in $(seq 24); do inside ip addr add "10.77.0.$n/24" dev lo; done
 fi
 # The namespace holds only what these scripts have started.
 own_pids() { ip netns pids "$NETNS"; }
