@@ -44,7 +44,7 @@ export type * from "./commands.ts";
 export { clientCommandTypes, noAttributeChange } from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment } from "./format/content-format.ts";
 export { readList } from "./format/record-codec.ts";
-export { isSourceAt, reservedSource } from "./content/extents.ts";
+export { isSourceAt, reservedSource, shiftSource } from "./content/extents.ts";
 export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
 export type { WasteEntry } from "./content/waste-lists.ts";
 export { checkQueues } from "./check/check-queues.ts";

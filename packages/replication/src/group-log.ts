@@ -16,6 +16,9 @@ import type { GroupEntries } from "./group-entries.ts";
 /** Number of a group in the cluster: a safe integer from 1. */
 export type GroupId = number;
 
+/** Gets the payload of `indexes[at]`. The bytes are valid only during the call. */
+export type PayloadReader = (at: number, payload: Uint8Array) => void;
+
 /** Bytes that travel beside an entry: never in memory for long, read by group and index. */
 export interface Payload {
   readonly index: number;
@@ -85,8 +88,8 @@ export interface GroupLog {
    * it is damaged. Term 0 accepts any term. The bytes are the caller's.
    */
   readPayload(group: GroupId, index: number, term?: number): Promise<Uint8Array>;
-  /** Those of many entries, in the order asked for: neighbours come with one read. */
-  readPayloads(group: GroupId, indexes: readonly number[], terms?: readonly number[]): Promise<readonly Uint8Array[]>;
+  /** Lends those of many entries, in any order, until the promise settles. Neighbours come with one read. */
+  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[], use: PayloadReader): Promise<void>;
   /** Native code continues these groups, until `recall` or the next use of the log. False: not now. */
   lend?(appends: NativeAppends, groups: readonly LentGroup[], onEnded: LoanListener): boolean;
   recall?(): void;

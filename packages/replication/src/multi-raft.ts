@@ -19,7 +19,7 @@ import { encodeEnvelope } from "./envelope-format.ts";
 import { LogMemory } from "./compact-longest.ts";
 import { standardRules } from "./driver-rules.ts";
 import { noUpdate } from "./group-log.ts";
-import type { GroupId } from "./group-log.ts";
+import type { GroupId, PayloadReader } from "./group-log.ts";
 import { GroupReplica } from "./group-replica.ts";
 import type { ReplicaParts } from "./group-replica.ts";
 import { Inbox } from "./inbox.ts";
@@ -324,9 +324,9 @@ export class MultiRaft<Result> {
     return this.#parts.log.readPayload(group, index, term);
   }
 
-  /** Those of many entries, in the order asked for; neighbours come with one read. */
-  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<readonly Uint8Array[]> {
-    return this.#parts.log.readPayloads(group, indexes, terms);
+  /** Lends those of many entries, in any order; neighbours come with one read. */
+  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[], use: PayloadReader): Promise<void> {
+    return this.#parts.log.readPayloads(group, indexes, terms, use);
   }
 
   /** What membership says of a node: groups that sleep wake where it matters. */

@@ -5,14 +5,14 @@
  * Invariants: proposals are applied in the order of the calls; what a promise has resolved for is
  * durable, and `state` shows it.
  */
-import { CfsError, currentSpan, isDefect, pause } from "@cfs/core";
+import { allEnded, CfsError, currentSpan, isDefect, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { isLocked, payloadKey } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome, SentCommand } from "@cfs/namespace";
 import { Bundler } from "./bundler.ts";
 import type { Committed } from "./bundler.ts";
 import { encodeEntry } from "./entry-format.ts";
-import type { GroupId } from "./group-log.ts";
+import type { GroupId, PayloadReader } from "./group-log.ts";
 import type { MultiRaft } from "./multi-raft.ts";
 import type { NamespaceMachine } from "./namespace-machine.ts";
 import type { ProposalBarrier } from "./proposal-barrier.ts";
@@ -295,14 +295,17 @@ export class Shard {
     }
   }
 
-  /** As readPayload, for many that lie close to each other. */
-  async readPayloads(entryIndexes: readonly number[]): Promise<readonly Uint8Array[]> {
+  /**
+   * As readPayload, for many that lie close to each other. It lends them in any order, and some
+   * perhaps twice. No call of `use` comes after the promise has settled.
+   */
+  async readPayloads(entryIndexes: readonly number[], use: PayloadReader): Promise<void> {
     try {
       const terms = entryIndexes.map((index) => this.machine.payloadTerm(index));
-      return await this.#parts.driver.readPayloads(this.id, entryIndexes, terms);
+      await this.#parts.driver.readPayloads(this.id, entryIndexes, terms, use);
     } catch (reason) {
       if (this.fetchPayload === null || !isMissing(reason)) throw reason;
-      return Promise.all(entryIndexes.map((index) => this.readPayload(index)));
+      await allEnded(entryIndexes.map(async (index, at) => use(at, await this.readPayload(index))));
     }
   }
 

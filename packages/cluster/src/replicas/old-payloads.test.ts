@@ -16,8 +16,8 @@ test("later writes in the same run neither hide an old payload nor count as one"
   }
   const [old, ...later] = shard.state.region(ino, 0)?.extents ?? [];
   const index = old?.source.kind === "log" ? old.source.entryIndex : 0;
-  const stuck = Promise.withResolvers<never[]>();
-  using _ = { [Symbol.dispose]: () => stuck.resolve([]) };
+  const stuck = Promise.withResolvers<void>();
+  using _ = { [Symbol.dispose]: () => stuck.resolve() };
   const reading = vi.spyOn(bed.tenure(0).shard, "readPayloads").mockReturnValue(stuck.promise);
   packQueue.addPlaced(ino, later);
   const unpacked = packer.hurry();

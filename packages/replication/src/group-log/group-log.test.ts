@@ -123,7 +123,9 @@ test("a payload that the state still uses is kept after its entry was compacted 
   }
   const again = await reopened(io, log);
   expect(await again.readPayload(1, 2)).toEqual(bytesOf(1, 2, 1, 2000));
-  expect(await again.readPayloads(1, [2, 2])).toHaveLength(2);
+  const lent: Uint8Array[] = [];
+  await again.readPayloads(1, [2, 2], [], (at, payload) => (lent[at] = Buffer.from(payload)));
+  expect(lent).toEqual([bytesOf(1, 2, 1, 2000), bytesOf(1, 2, 1, 2000)]);
   await expect(again.readPayload(1, 3)).rejects.toMatchObject({ code: "NOT_FOUND" });
 });
 

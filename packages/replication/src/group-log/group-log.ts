@@ -19,7 +19,7 @@ import { Journal, type JournalDrive, type JournalFileInfo, type JournalPlan } fr
 import { Backlogs } from "../backlog/backlogs.ts";
 import { GroupEntries } from "../group-entries.ts";
 import { noUpdate } from "../group-log.ts";
-import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadUse } from "../group-log.ts";
+import type { GroupId, GroupLog, GroupLogRoom, GroupUpdate, LoanListener, PayloadReader, PayloadUse } from "../group-log.ts";
 import { recordOverheadBytes } from "../group-record-format.ts";
 import { adoptRecords } from "./adopt-records.ts";
 import { partsOf } from "./append-parts.ts";
@@ -363,9 +363,9 @@ export class FileGroupLog implements GroupLog {
     if (now === null || now.fileId === fileId || this.#closing !== null) throw reason;
   }
 
-  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<Uint8Array[]> {
+  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[], use: PayloadReader): Promise<void> {
     this.recall();
-    return readPayloads(this.#journal, group, this.groups.get(group)?.payloads, indexes, terms);
+    return readPayloads(this.#journal, group, this.groups.get(group)?.payloads, indexes, terms, use);
   }
 
   lend(appends: NativeAppends, groups: readonly LentGroup[], onEnded: LoanListener): boolean {

@@ -1,6 +1,7 @@
 /** Reads the payloads of many entries file by file, and neighbours with one read. */
+import { allEnded } from "@cfs/core";
 import type { Journal } from "@cfs/storage";
-import type { GroupId } from "../group-log.ts";
+import type { GroupId, PayloadReader } from "../group-log.ts";
 import type { PayloadPlaces } from "../payload-places.ts";
 import { isOfTerm, payloadNotHere } from "./payload-files.ts";
 
@@ -10,7 +11,8 @@ export async function readPayloads(
   places: PayloadPlaces | undefined,
   indexes: readonly number[],
   terms: readonly number[],
-): Promise<Uint8Array[]> {
+  use: PayloadReader,
+): Promise<void> {
   const byFile = new Map<number, { at: number; offsetBytes: number; payloadBytes: number }[]>();
   for (const [at, index] of indexes.entries()) {
     const row = places?.rowOf(index) ?? -1;
@@ -20,12 +22,10 @@ export async function readPayloads(
     if (list === undefined) byFile.set(places.fileIdAt(row), [wanted]);
     else list.push(wanted);
   }
-  const found: Uint8Array[] = [];
-  const reads = [...byFile].map(async ([fileId, wanted]) => {
+  const reads = [...byFile].map(([fileId, wanted]) => {
     wanted.sort((a, b) => a.offsetBytes - b.offsetBytes);
-    const read = await journal.readPayloads(fileId, wanted);
-    for (const [at, bytes] of read.entries()) found[(wanted[at] as { at: number }).at] = bytes;
+    return journal.readPayloads(fileId, wanted, ({ at }, payload) => use(at, payload));
   });
-  await Promise.all(reads);
-  return found;
+  // After a failure too, no read may outlast this call: `use` writes to memory of the caller.
+  await allEnded(reads);
 }

@@ -100,7 +100,7 @@ export async function withPages<T>(io: Io, sizeBytes: number, use: (pages: Buffe
   }
 }
 
-/** One attempt with `sizeBytes` of the file at hand: the record, what it needs at least, or 0 when it is not whole. */
+/** The record as views of `pages`, or how many bytes it needs at least, or 0 when it is not whole. */
 function judge(pages: Buffer, at: number, file: LogFile, offsetBytes: number, crc32c: Crc32c): RecordBytes | number {
   const need = recordNeedBytes(pages, at);
   if (need === 0) return 0;
@@ -111,7 +111,7 @@ function judge(pages: Buffer, at: number, file: LogFile, offsetBytes: number, cr
   if (payloadAt + info.payloadBytes > pages.length) return need + info.payloadBytes;
   const payload = pages.subarray(payloadAt, payloadAt + info.payloadBytes);
   if (!payloadIsWhole(info, payload, crc32c)) return 0;
-  return { info, head: Buffer.from(pages.subarray(at + recordHeaderBytes, payloadAt)), payload: Buffer.from(payload) };
+  return { info, head: pages.subarray(at + recordHeaderBytes, payloadAt), payload };
 }
 
 /** The record at `offsetBytes` of one copy, or null when it is not whole there. `expectedBytes` sizes the first read. */
@@ -129,7 +129,8 @@ export async function readCopy(
   for (let attempt = 0; attempt < 3; attempt++) {
     const got = await withPages(parts.io, size, async (pages) => {
       await readPages(parts.io, copy, pages, begin);
-      return judge(pages, at, file, offsetBytes, parts.crc32c);
+      const lent = judge(pages, at, file, offsetBytes, parts.crc32c);
+      return typeof lent === "number" ? lent : { info: lent.info, head: Buffer.from(lent.head), payload: Buffer.from(lent.payload) };
     });
     if (typeof got !== "number") return got;
     size = roundUp(at + got, blockBytes);
@@ -148,30 +149,37 @@ export interface WantedRecord {
 const likelyHeadBytes = 256;
 
 /**
- * The payloads of records of one copy, which are wanted in ascending order, read many at a time: neighbours come with one read of up to `pages.length`.
- * Null for those that are not whole there.
+ * Lends `use` the payloads of records of one copy, which are wanted in ascending order. Neighbours
+ * come with one read of up to `pages.length`. Returns the records that this copy has not provided.
  */
-export async function readRun(
+export async function readRun<Wanted extends WantedRecord>(
   parts: FileParts,
   file: LogFile,
   copy: FileCopy,
-  wanted: readonly WantedRecord[],
+  wanted: readonly Wanted[],
   pages: Buffer,
-): Promise<(Uint8Array | null)[]> {
-  const found: (Uint8Array | null)[] = [];
+  use: (record: Wanted, payload: Uint8Array) => void,
+): Promise<Wanted[]> {
+  const left: Wanted[] = [];
   let begin = 0;
   let window: Buffer = pages.subarray(0, 0);
-  for (const [at, { offsetBytes }] of wanted.entries()) {
+  for (const [at, record] of wanted.entries()) {
+    const { offsetBytes } = record;
     let got = window.length === 0 ? 0 : judge(window, offsetBytes - begin, file, offsetBytes, parts.crc32c);
     if (typeof got === "number") {
       begin = Math.floor(offsetBytes / blockBytes) * blockBytes;
       window = pages.subarray(0, windowBytes(wanted, at, begin, Math.min(pages.length, file.header.sizeBytes - begin)));
-      await readPages(parts.io, copy, window, begin);
+      try {
+        await readPages(parts.io, copy, window, begin);
+      } catch {
+        return left.concat(wanted.slice(at));
+      }
       got = judge(window, offsetBytes - begin, file, offsetBytes, parts.crc32c);
     }
-    found.push(typeof got === "number" ? null : got.payload);
+    if (typeof got === "number") left.push(record);
+    else use(record, got.payload);
   }
-  return found;
+  return left;
 }
 
 /** As far as records are wanted, at most `limitBytes`. */

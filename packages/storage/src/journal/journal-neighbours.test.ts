@@ -33,15 +33,16 @@ it("of many neighbours come with few reads, from memory or a drive, and a wrong 
     const some = places.filter((place, at) => place.fileId === fileId && at % 7 !== 3);
     // Too small a guess of the sizes costs reads, not bytes.
     const wanted = some.map(({ recordOffsetBytes }, at) => ({ offsetBytes: recordOffsetBytes, payloadBytes: at % 2 === 0 ? 1_500 : 1 }));
-    const payloads = await journal.readPayloads(fileId, wanted);
-    expect(payloads.map((bytes) => Buffer.from(bytes))).toEqual(some.map(({ index }) => Buffer.from(payloadOf(index, 1_500))));
+    const payloads: Buffer[] = [];
+    await journal.readPayloads(fileId, wanted, (record, bytes) => (payloads[wanted.indexOf(record)] = Buffer.from(bytes)));
+    expect(payloads).toEqual(some.map(({ index }) => Buffer.from(payloadOf(index, 1_500))));
   }
   const { cacheHitCount, driveReadCount, repairedCount } = journal.statistics;
   expect(cacheHitCount).toBeGreaterThan(0);
   expect(driveReadCount).toBeGreaterThan(0);
   expect(driveReadCount).toBeLessThan(20);
   expect(repairedCount).toBeGreaterThan(0);
-  await expect(journal.readPayloads(9_999, [])).rejects.toThrow(/NOT_FOUND/);
+  await expect(journal.readPayloads(9_999, [], () => undefined)).rejects.toThrow(/NOT_FOUND/);
   await journal.close();
   bed.memory.pool.assertNoLeak();
 });

@@ -199,48 +199,39 @@ export class Journal {
   }
 
   /**
-   * The payloads of many records of one file, wanted in ascending order; verified, and given. Those
-   * that are not in memory are read together: the packer's way, which asks for thousands of small
-   * neighbours.
+   * Lends `use` the verified payloads of many records of one file, each for the time of the call.
+   * They are wanted in ascending order, and come in any. Neighbours that are not in memory come
+   * with one read, because the packer asks for thousands of small ones.
    */
-  async readPayloads(fileId: number, wanted: readonly WantedRecord[]): Promise<Uint8Array[]> {
+  async readPayloads<Wanted extends WantedRecord>(
+    fileId: number,
+    wanted: readonly Wanted[],
+    use: (record: Wanted, payload: Uint8Array) => void,
+  ): Promise<void> {
     const file = this.#writer.files.files.get(fileId);
     if (file === undefined)
       throw new CfsError("NOT_FOUND", `journal file ${fileId} is not here; ${wanted.length} records of it were wanted`);
+    let left: Wanted[] = [];
+    for (const record of wanted) {
+      const cached = this.peekPayload(fileId, record.offsetBytes);
+      if (cached === null) left.push(record);
+      else use(record, cached);
+    }
+    this.#cacheHitCount += wanted.length - left.length;
+    if (left.length === 0) return;
+    this.#driveReadCount++;
     file.readerCount++;
     try {
-      const payloads = wanted.map(({ offsetBytes }) => this.#cached(fileId, offsetBytes));
-      const missing = wanted.filter((_record, at) => payloads[at] === null);
-      const read = await this.#readMany(file, missing);
-      return payloads.map((payload) => payload ?? (read.shift() as Uint8Array));
+      const [copy] = file.copies;
+      if (copy !== undefined)
+        left = await withPages(this.#parts.io, this.#settings.chunkBytes, (pages) =>
+          readRun(this.#fileParts, file, copy, left, pages, use),
+        );
+      // What this copy does not have whole is read from any, and repaired.
+      for (const record of left) use(record, (await this.#readRecord(file, record.offsetBytes, record.payloadBytes)).payload);
     } finally {
       file.readerCount--;
     }
-  }
-
-  #cached(fileId: number, offsetBytes: number): Uint8Array | null {
-    const payload = this.peekPayload(fileId, offsetBytes);
-    if (payload === null) return null;
-    this.#cacheHitCount++;
-    return Buffer.from(payload);
-  }
-
-  async #readMany(file: LogFile, wanted: readonly WantedRecord[]): Promise<Uint8Array[]> {
-    const [copy] = file.copies;
-    if (wanted.length === 0) return [];
-    this.#driveReadCount++;
-    const run =
-      copy === undefined
-        ? []
-        : await withPages(this.#parts.io, this.#settings.chunkBytes, (pages) => readRun(this.#fileParts, file, copy, wanted, pages)).catch(
-            () => [],
-          );
-    const payloads: Uint8Array[] = [];
-    for (const [at, { offsetBytes, payloadBytes }] of wanted.entries()) {
-      // What this copy does not have whole is read from any, and repaired.
-      payloads.push(run[at] ?? (await this.#readRecord(file, offsetBytes, payloadBytes)).payload);
-    }
-    return payloads;
   }
 
   /** From the first copy that is whole; the ones that were not are repaired. */

@@ -94,7 +94,8 @@ test("a snapshot keeps the payloads of a node, and a payload that was never comm
     const { up } = bed.node(1);
     expect(await up.readPayload(1, lastIndex + 1, term)).toEqual(payload);
     await expect(up.readPayload(1, lastIndex + 2, leader.status(1).term)).rejects.toMatchObject({ code: "NOT_FOUND" });
-    await expect(up.readPayloads(1, [lastIndex + 2], [leader.status(1).term])).rejects.toMatchObject({ code: "NOT_FOUND" });
+    const lending = up.readPayloads(1, [lastIndex + 2], [leader.status(1).term], () => undefined);
+    await expect(lending).rejects.toMatchObject({ code: "NOT_FOUND" });
     bed.crash(1);
   }
   await bed.closeAll();

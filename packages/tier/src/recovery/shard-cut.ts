@@ -145,7 +145,8 @@ export class ShardCut {
     }
     const sorted = [...payloads].sort((one, other) => one - other);
     for (const indexes of slicesOf(sorted, 16)) {
-      const bytes = await this.shard.readPayloads(indexes);
+      const bytes: Uint8Array[] = [];
+      await this.shard.readPayloads(indexes, (at, payload) => (bytes[at] = Buffer.from(payload)));
       indexes.forEach((index, at) => stream.add(payloadKey(index), bytes[at] as Uint8Array));
       await afterPage();
     }

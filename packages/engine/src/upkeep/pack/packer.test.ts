@@ -1,6 +1,6 @@
 /** The packer, with writes that are hard to pack. */
 import { randomBytes } from "node:crypto";
-import { CfsError, jsonLogger } from "@cfs/core";
+import { CfsError, invariants, jsonLogger } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { Inode, Piece } from "@cfs/namespace";
@@ -9,6 +9,8 @@ import { EngineBed } from "../../testing/engine-bed.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const patience = { timeout: 20_000, interval: 50 };
+// The memory of a round is poisoned when the round ends.
+invariants.enabled = true;
 
 function propose(bed: EngineBed, ino: InodeNumber, offsetBytes: number, payload: Uint8Array): Promise<unknown> {
   const range = { ino, offsetBytes, lengthBytes: payload.length };
@@ -24,6 +26,19 @@ async function writeToLog(bed: EngineBed): Promise<{ readonly ino: InodeNumber; 
   bed.files.set(ino, Buffer.from(bytes));
   return { ino, written: [...(shard.state.region(ino, 0)?.extents ?? [])] };
 }
+
+/** Writes the blocks in this order, and queues them. */
+async function writeBlocks(bed: EngineBed, bytes: Buffer, blockBytes: number, order: readonly number[]): Promise<InodeNumber> {
+  const ino = await bed.create();
+  const { state } = bed.engine.shards.first;
+  for (const at of order) await propose(bed, ino, at * blockBytes, bytes.subarray(at * blockBytes, (at + 1) * blockBytes));
+  bed.files.set(ino, bytes);
+  for (const at of order) bed.work.packQueue.addPlaced(ino, locate(state.content, state.inode(ino) as Inode, at * blockBytes, blockBytes));
+  return ino;
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+const loggedBytes = (bed: EngineBed): number => bed.engine.shards.first.state.usage().journalLiveBytes;
 
 test("a write with more pieces than one segment holds is packed", async () => {
   await using bed = await EngineBed.start();
@@ -67,7 +82,7 @@ test("a payload that no copy provides holds up no other, and is packed when it i
   const damaged = (): Promise<never> => Promise.reject(new CfsError("CORRUPT", "every copy is damaged"));
   const whole = { readPayload: log.readPayload.bind(log), readPayloads: log.readPayloads.bind(log) };
   log.readPayload = (group, index) => (isLost(index) ? damaged() : whole.readPayload(group, index));
-  log.readPayloads = (group, indexes) => (indexes.some(isLost) ? damaged() : whole.readPayloads(group, indexes));
+  log.readPayloads = (group, indexes, ...rest) => (indexes.some(isLost) ? damaged() : whole.readPayloads(group, indexes, ...rest));
   for (const { ino, written } of [lost, good]) packQueue.addPlaced(ino, written);
   bed.work.packer.hurry();
 
@@ -77,3 +92,72 @@ test("a payload that no copy provides holds up no other, and is packed when it i
   await expect.poll(() => shards.first.state.usage().journalLiveBytes, patience).toBe(0);
   expect(await bed.check()).toEqual([]);
 });
+
+test("neighbouring writes become one extent", async () => {
+  await using bed = await EngineBed.start();
+  const ino = await writeBlocks(bed, randomBytes(8 << 14), 1 << 14, [3, 0, 7, 1, 6, 2, 5, 4]);
+  bed.work.packer.hurry();
+
+  await expect.poll(() => loggedBytes(bed), patience).toBe(0);
+  expect(bed.engine.shards.first.state.region(ino, 0)?.extents).toMatchObject([{ offsetBytes: 0, lengthBytes: 8 << 14 }]);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("neighbours that compress keep their bytes, where chunks end inside of writes", async () => {
+  await using bed = await EngineBed.start();
+  await writeBlocks(bed, Buffer.from(upTo(100_000).join("; the next line is ")).subarray(0, 90 * 7_001), 7_001, upTo(90).toReversed());
+  bed.work.packer.hurry();
+
+  await expect.poll(() => loggedBytes(bed), patience).toBe(0);
+  const [segment] = await bed.segments();
+  expect(segment?.chunks.filter(({ codec }) => codec !== 0).length).toBeGreaterThan(1);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("a payload that is too short stays in the log, and its neighbours are packed", async () => {
+  await using bed = await EngineBed.start();
+  const { log, shards } = bed.engine;
+  const ino = await writeBlocks(bed, randomBytes(3 * 5_000), 5_000, [0, 1, 2]);
+  const source = shards.first.state.region(ino, 0)?.extents[1]?.source;
+  const cut = (index: number | undefined, payload: Uint8Array): Uint8Array =>
+    source?.kind === "log" && source.entryIndex === index ? payload.subarray(0, -1) : payload;
+  const whole = { readPayload: log.readPayload.bind(log), readPayloads: log.readPayloads.bind(log) };
+  log.readPayload = async (group, index) => cut(index, await whole.readPayload(group, index));
+  log.readPayloads = (group, indexes, terms, use) =>
+    whole.readPayloads(group, indexes, terms, (at, payload) => use(at, cut(indexes[at], payload)));
+  bed.work.packer.hurry();
+
+  await expect.poll(() => loggedBytes(bed), patience).toBe(5_000);
+  Object.assign(log, whole);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("the next round reads into memory of its own while the segments of this one wait", async () => {
+  await using bed = await EngineBed.start();
+  const { writer, packer, packQueue } = bed.work;
+  const [write, gate] = [writer.write.bind(writer), Promise.withResolvers<void>()];
+  using _ = { [Symbol.dispose]: gate.resolve };
+  vi.spyOn(writer, "write").mockImplementation((...given) => gate.promise.then(() => write(...given)));
+  const { log } = bed.engine;
+  const [readPayloads, lent] = [log.readPayloads.bind(log), new Set<number | undefined>()];
+  log.readPayloads = (group, indexes, terms, use) =>
+    readPayloads(group, indexes, terms, (at, payload) => {
+      use(at, payload);
+      lent.add(indexes[at]);
+    });
+  // The first round ends at its number of items, and not of bytes.
+  const small = await bed.create();
+  const filler = { ino: small, offsetBytes: 0, lengthBytes: 1, entryIndex: 1 };
+  const stopped = vi.spyOn(packQueue, "length", "get").mockReturnValue(0);
+  await writeBlocks(bed, randomBytes(4 << 18), 1 << 18, upTo(4));
+  for (let count = 4; count < 8_192; count++) packQueue.add(filler);
+  await writeBlocks(bed, randomBytes(12 << 18), 1 << 18, upTo(12));
+  stopped.mockRestore();
+  packer.hurry();
+
+  await expect.poll(() => lent.size, patience).toBe(16);
+  expect(packer.segmentsPacked).toBe(0);
+  gate.resolve();
+  await expect.poll(() => loggedBytes(bed), patience).toBe(0);
+  expect(await bed.check()).toEqual([]);
+}, 60_000);

@@ -1,29 +1,30 @@
 /**
  * The packer: moves data from the log to segments, in the background, oldest first.
  *
- * For each write in the log it asks the state which parts still come from that entry, takes their
- * bytes, fills segments with them, and publishes the swap by one command that holds only where the
- * extents are still the current ones. Then the entry's payload is no longer needed.
- * It takes many writes at once and sorts them by file and offset. So random writes that are
- * neighbours in a file become neighbours in a segment, and a reader needs fewer requests.
+ * A round asks the state which ranges still come from the log (pack-ranges.ts), copies them to its
+ * memory in the order of file and offset, and fills segments from there. One command for each
+ * segment publishes swaps that hold only where the extents are still the current ones. Then the
+ * payloads are no longer needed. The next round reads while this one stores
+ * (docs/adr/0139-packed-ranges.md).
  * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
-import { allEnded, CfsError, pause, slicesOf } from "@cfs/core";
+import { allEnded, CfsError, pause } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { allExtents } from "@cfs/namespace";
-import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
 import type { Worker } from "../../shards/workers/worker.ts";
-import { inFileOrder, writeJoined } from "../../io/write/joined-pieces.ts";
 import { segmentLoads, segmentRawBytesMax } from "../../io/write/segment-writer.ts";
-import type { Piece, SegmentWriter } from "../../io/write/segment-writer.ts";
+import type { SegmentWriter } from "../../io/write/segment-writer.ts";
 import { leftWrites } from "./left-writes.ts";
 import { PackPace } from "./pack-pace.ts";
 import type { PackLoad } from "./pack-pace.ts";
 import type { PackItem, PackQueue } from "./pack-queue.ts";
+import { isInLog, piecesOf, planRanges, readRanges, swapsOf } from "./pack-ranges.ts";
+import type { PackRange } from "./pack-ranges.ts";
+import { RoundMemory } from "./round-memory.ts";
+import type { TakeBytes } from "./round-memory.ts";
 import { noteSetback } from "../../shards/workers/worker-guard.ts";
 
 /** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
@@ -33,7 +34,6 @@ const inParallel = 3;
 /** The writes of one round are in memory together. Only they can be sorted. */
 const roundBytesMax = 32 << 20;
 const roundItemsMax = 8_192;
-const payloadsAtOnce = 512;
 
 export interface PackerParts {
   readonly shards: Pick<Shards, "ofInode" | "list">;
@@ -52,38 +52,14 @@ export interface PackerParts {
 const retryMs = 2_000;
 const retryStepMs = 100;
 
-type LogSource = ExtentSource & { readonly kind: "log" };
-
-interface PackSource {
-  readonly piece: Piece;
-  readonly from: LogSource;
-}
-
-/** A part of an item that the file still has from there. */
-interface LivePart {
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-  readonly from: LogSource;
-}
-
-interface LiveItem {
-  readonly item: PackItem;
-  readonly parts: readonly LivePart[];
-}
-
-interface Gathered {
-  readonly sources: readonly PackSource[];
-  /** With the reason of each. */
-  readonly unreadable: ReadonlyMap<PackItem, unknown>;
-}
-
 export class Packer {
   readonly #parts: PackerParts;
   readonly #pace: PackPace = new PackPace();
   readonly #segmentTurns = new ByteBudget(inParallel);
+  readonly #memory: RoundMemory;
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
-  /** The items of the present round, with the number of their shard. */
+  /** The items of the present rounds, with the number of their shard. */
   readonly #packing: Map<readonly PackItem[], number> = new Map();
   readonly #aside: { readonly shard: Shard; readonly item: PackItem }[] = [];
   readonly #requeued = new WeakSet<Shard>();
@@ -99,6 +75,7 @@ export class Packer {
 
   constructor(parts: PackerParts) {
     this.#parts = parts;
+    this.#memory = new RoundMemory(parts.clock, roundBytesMax);
     parts.queue.onAdded = () => this.#added();
   }
 
@@ -176,14 +153,27 @@ export class Packer {
       });
   }
 
-  /** One round after the other, as long as the pace says. */
+  /** Packs as long as the pace says. Two rounds run at once, if a segment's worth waits for the second. */
   async #packAll(): Promise<void> {
     const { queue } = this.#parts;
     this.#pace.begin(this.#load());
-    while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
-      await allEnded(this.#takeRound().map((items) => this.#packInTurn(items)));
-      this.roundCount++;
+    const rounds: Promise<void>[] = [];
+    const failures: unknown[] = [];
+    while (failures.length === 0 && this.#goesOn()) {
+      rounds.push(this.#packRound().catch((reason: unknown) => void failures.push(reason)));
+      while (rounds.length > (queue.bytes < segmentRawBytesMax ? 0 : 1)) await rounds.shift();
     }
+    await Promise.all(rounds);
+    if (failures.length > 0) throw failures[0];
+  }
+
+  #goesOn(): boolean {
+    return this.#parts.queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()));
+  }
+
+  async #packRound(): Promise<void> {
+    await this.#memory.lend((take) => allEnded(this.#takeRound().map((items) => this.#packInTurn(items, take))));
+    this.roundCount++;
   }
 
   /** The oldest items of a few shards, by shard. */
@@ -201,41 +191,54 @@ export class Packer {
     return round;
   }
 
-  async #packInTurn(items: readonly PackItem[]): Promise<void> {
+  async #packInTurn(items: readonly PackItem[], take: TakeBytes): Promise<void> {
     const shard = this.#parts.shards.ofInode((items[0] as PackItem).ino);
-    await shard.turn(() => this.#pack(shard, items));
+    await shard.turn(() => this.#pack(shard, items, take));
   }
 
-  async #pack(shard: Shard, items: readonly PackItem[]): Promise<void> {
-    const { queue, writer } = this.#parts;
+  async #pack(shard: Shard, items: readonly PackItem[], take: TakeBytes): Promise<void> {
+    const { queue, clock } = this.#parts;
     this.#packing.set(items, shard.id - 1);
     try {
-      const { sources, unreadable } = await gather(shard, items);
-      const sorted = sources.toSorted((one, other) => inFileOrder(one.piece, other.piece));
-      const loads = [...segmentLoads({ rawBytesMax: writer.rawBytesMax }, sorted, piecesMax, ({ piece }) => piece.lengthBytes)];
-      for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
-        await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
-      for (const [item, reason] of unreadable) this.#setAside(shard, item, reason);
+      const { ranges, sizeBytes } = await planRanges(shard, items, clock);
+      const memory = take(sizeBytes);
+      const unreadable = await readRanges(shard, ranges, memory, clock);
+      const read = ranges.filter(({ from }) => !unreadable.has(from.entryIndex));
+      await this.#publishAll(shard, read, memory);
+      // A write that was overwritten since the plan may have lost its payload, and needs none.
+      for (const item of items)
+        if (unreadable.has(item.entryIndex) && isInLog(shard.state, item)) this.#setAside(shard, item, unreadable.get(item.entryIndex));
     } catch (reason) {
       shard.mustLead();
       queue.putBack(items);
       // A close does not wait for the whole pause: this node may have to serve again.
-      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs) await pause(this.#parts.clock, retryStepMs);
+      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs) await pause(clock, retryStepMs);
       throw reason;
     } finally {
       this.#packing.delete(items);
     }
   }
 
-  async #publish(shard: Shard, sources: readonly PackSource[]): Promise<void> {
-    const stored = await writeJoined(
-      sources.map(({ piece }) => piece),
-      (joined) => this.#parts.writer.write(joined, { isHashed: true }),
-    );
-    const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
-    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
+  /** A segment begins as soon as another ends. None begins after a failure. */
+  async #publishAll(shard: Shard, ranges: readonly PackRange[], memory: Uint8Array): Promise<void> {
+    let hasFailed = false;
+    const publish = async (load: readonly PackRange[]): Promise<void> => {
+      if (hasFailed || this.#isClosed) return;
+      await this.#publish(shard, load, memory).catch((reason: unknown) => {
+        hasFailed = true;
+        throw reason;
+      });
+    };
+    const loads = [...segmentLoads({ rawBytesMax: this.#parts.writer.rawBytesMax }, ranges, piecesMax, ({ lengthBytes }) => lengthBytes)];
+    await allEnded(loads.map((load) => this.#segmentTurns.run(1, () => publish(load))));
+  }
+
+  async #publish(shard: Shard, ranges: readonly PackRange[], memory: Uint8Array): Promise<void> {
+    shard.mustLead();
+    const { segment, extents } = await this.#parts.writer.write(piecesOf(ranges, memory), { isHashed: true });
+    await shard.commit({ type: "publish", segment, swaps: swapsOf(ranges, extents) }, `the state rejected segment ${segment.id}`);
     this.segmentsPacked++;
-    for (const { piece } of sources) this.bytesPacked += piece.lengthBytes;
+    for (const { lengthBytes } of ranges) this.bytesPacked += lengthBytes;
   }
 
   #setAside(shard: Shard, item: PackItem, reason: unknown): void {
@@ -256,94 +259,6 @@ export class Packer {
     this.#cancelAside?.();
     this.#cancelTimer?.();
     await this.#running;
+    this.#memory.close();
   }
-}
-
-/** The parts of the items that are still current, with their bytes. */
-async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathered> {
-  const live: LiveItem[] = [];
-  for (const item of items) {
-    const parts = currentParts(shard.state, item);
-    if (parts.length > 0) live.push({ item, parts });
-  }
-  // Bundles and copies of a file make many items of one payload.
-  const users = Map.groupBy(live, ({ item }) => item.entryIndex);
-  const reasons = new Map<number, unknown>();
-  const readOne = (index: number): Promise<Uint8Array | undefined> =>
-    shard.readPayload(index).catch((reason: unknown) => void reasons.set(index, reason));
-  const unreadable = new Map<PackItem, unknown>();
-  const sources: PackSource[] = [];
-  for (const some of slicesOf([...users.keys()], payloadsAtOnce)) {
-    const read = await shard.readPayloads(some).catch(() => Promise.all(some.map(readOne)));
-    for (const [position, index] of some.entries()) {
-      const [bytes, using] = [read[position], users.get(index) ?? []];
-      if (bytes === undefined) for (const { item } of using) unreadable.set(item, reasons.get(index));
-      else addSources(sources, using, bytes);
-    }
-  }
-  return { sources, unreadable };
-}
-
-/** Small shares of a payload are copied, so that the round does not keep the rest in memory. */
-function addSources(sources: PackSource[], using: readonly LiveItem[], payload: Uint8Array): void {
-  const isSparse = 2 * using.reduce((sum, { item }) => sum + item.lengthBytes, 0) < payload.length;
-  for (const { item, parts } of using)
-    for (const part of parts) {
-      const view = payload.subarray(part.from.payloadOffsetBytes, part.from.payloadOffsetBytes + part.lengthBytes);
-      addSource(sources, item, part, [isSparse ? new Uint8Array(view) : view]);
-    }
-}
-
-/** A snapshot may have parts that the file has lost. What both have is packed once. */
-function currentParts(state: KvState, item: PackItem): LivePart[] {
-  const found: LivePart[] = [];
-  const extents = allExtents(state, item.ino, item.offsetBytes, item.lengthBytes, "log").sort((a, b) => a.offsetBytes - b.offsetBytes);
-  // A copy within the file can put other bytes of the payload at the same place.
-  const ends = new Map<number, number>();
-  for (const { offsetBytes, lengthBytes, source } of extents) {
-    if (source.kind !== "log" || source.entryIndex !== item.entryIndex) continue;
-    const shiftBytes = offsetBytes - source.payloadOffsetBytes;
-    const begin = Math.max(offsetBytes, ends.get(shiftBytes) ?? 0);
-    const end = offsetBytes + lengthBytes;
-    if (begin >= end) continue;
-    ends.set(shiftBytes, end);
-    found.push({ offsetBytes: begin, lengthBytes: end - begin, from: { ...source, payloadOffsetBytes: begin - shiftBytes } });
-  }
-  return found;
-}
-
-/**
- * Ranges of one record that lie side by side are one piece, so that chunks are cut across region
- * borders.
- */
-function addSource(sources: PackSource[], { ino }: PackItem, { offsetBytes, lengthBytes, from }: LivePart, views: Uint8Array[]): void {
-  const last = sources.at(-1);
-  if (last && last.from.entryIndex === from.entryIndex && last.piece.ino === ino && endsAt(last, offsetBytes, from)) {
-    const { piece } = last;
-    const joined = { ...piece, lengthBytes: piece.lengthBytes + lengthBytes, views: [...piece.views, ...views] };
-    sources[sources.length - 1] = { from: last.from, piece: joined };
-  } else sources.push({ from, piece: { views, lengthBytes, ino, offsetBytes } });
-}
-
-function endsAt(last: PackSource, offsetBytes: number, from: LogSource): boolean {
-  const { piece } = last;
-  return (
-    piece.offsetBytes + piece.lengthBytes === offsetBytes && last.from.payloadOffsetBytes + piece.lengthBytes === from.payloadOffsetBytes
-  );
-}
-
-function swapsOf({ piece, from }: PackSource, extents: readonly { lengthBytes: number; source: ExtentSource }[]): Swap[] {
-  const swaps: Swap[] = [];
-  let done = 0;
-  for (const { lengthBytes, source } of extents) {
-    swaps.push({
-      ino: piece.ino,
-      offsetBytes: piece.offsetBytes + done,
-      lengthBytes,
-      from: { ...from, payloadOffsetBytes: from.payloadOffsetBytes + done },
-      to: source,
-    });
-    done += lengthBytes;
-  }
-  return swaps;
 }
