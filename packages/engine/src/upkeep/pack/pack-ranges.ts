@@ -151,7 +151,10 @@ export function piecesOf(ranges: readonly PackRange[], memory: Uint8Array): Piec
   return pieces;
 }
 
-/** `stored` has the extents of `piecesOf(ranges)`: the same bytes in the same order, with other cuts. */
+/**
+ * `stored` has the extents of `piecesOf(ranges)`: the same bytes in the same order, with other
+ * cuts.
+ */
 export function swapsOf(ranges: readonly PackRange[], stored: readonly (readonly PieceExtent[])[]): Swap[] {
   const swaps: Swap[] = [];
   const extents = stored.flat();

@@ -134,7 +134,7 @@ test("a payload that is too short stays in the log, and its neighbours are packe
 
 test("the next round reads into memory of its own while the segments of this one wait", async () => {
   await using bed = await EngineBed.start();
-  const { writer, packer, packQueue } = bed.work;
+  const { writer, packer } = bed.work;
   const [write, gate] = [writer.write.bind(writer), Promise.withResolvers<void>()];
   using _ = { [Symbol.dispose]: gate.resolve };
   vi.spyOn(writer, "write").mockImplementation((...given) => gate.promise.then(() => write(...given)));
@@ -145,17 +145,12 @@ test("the next round reads into memory of its own while the segments of this one
       use(at, payload);
       lent.add(indexes[at]);
     });
-  // The first round ends at its number of items, and not of bytes.
-  const small = await bed.create();
-  const filler = { ino: small, offsetBytes: 0, lengthBytes: 1, entryIndex: 1 };
-  const stopped = vi.spyOn(packQueue, "length", "get").mockReturnValue(0);
-  await writeBlocks(bed, randomBytes(4 << 18), 1 << 18, upTo(4));
-  for (let count = 4; count < 8_192; count++) packQueue.add(filler);
-  await writeBlocks(bed, randomBytes(12 << 18), 1 << 18, upTo(12));
-  stopped.mockRestore();
+  // A round takes 32 MiB. None begins before all of this waits.
+  bed.work.packQueue.onAdded = null;
+  await writeBlocks(bed, randomBytes(35 << 20), 1 << 19, upTo(70));
   packer.hurry();
 
-  await expect.poll(() => lent.size, patience).toBe(16);
+  await expect.poll(() => lent.size, patience).toBe(70);
   expect(packer.segmentsPacked).toBe(0);
   gate.resolve();
   await expect.poll(() => loggedBytes(bed), patience).toBe(0);

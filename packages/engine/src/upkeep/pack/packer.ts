@@ -153,7 +153,10 @@ export class Packer {
       });
   }
 
-  /** Packs as long as the pace says. Two rounds run at once, if a segment's worth waits for the second. */
+  /**
+   * Packs as long as the pace says. Two rounds run at once, if a segment's worth waits for the
+   * second.
+   */
   async #packAll(): Promise<void> {
     const { queue } = this.#parts;
     this.#pace.begin(this.#load());
