@@ -7,7 +7,7 @@ import type { Logger, SegmentId } from "@cfs/core";
 import { isLarge, shardOfSegment, soundSegment } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { wideRawBytesMax } from "@cfs/native";
-import { isCold } from "@cfs/storage";
+import { cutViews, isCold } from "@cfs/storage";
 import type { SegmentStore, Target } from "@cfs/storage";
 import type { Goal, Goals } from "../../io/placement/goals.ts";
 import type { ReadPath } from "../../io/read/read-path.ts";
@@ -56,6 +56,8 @@ interface Span extends Reference, Pick<Load, "target" | "isResting"> {
   readonly pieces: readonly MovedPiece[];
 }
 
+type ReadSpan = readonly [Span, readonly Uint8Array[]];
+
 /** Of one new segment. */
 const piecesMax = 1024;
 const referencesMax = 4096;
@@ -89,8 +91,8 @@ export class SegmentCopy {
       this.#parts.shards.ofSegment(segment.id).mustLead();
       let sumBytes = 0;
       const count = spans.findIndex(({ lengthBytes }, at) => (sumBytes += lengthBytes) > readBytesMax && at > 0);
-      for (const [span, bytes] of await this.#read(spans.splice(0, count < 0 ? spans.length : count)))
-        await this.#take(segment, span, bytes, coldOwner);
+      for (const [span, copies] of await this.#read(spans.splice(0, count < 0 ? spans.length : count)))
+        await this.#take(segment, span, copies, coldOwner);
     }
   }
 
@@ -107,22 +109,25 @@ export class SegmentCopy {
     return user === undefined ? `segment ${segment.id}` : state.trees.reductionOf(state.inode(user.ino)?.tree).tenant;
   }
 
-  /** Copies, so that no buffer of the pool is held while others are waited for. */
-  async #read(spans: readonly Span[]): Promise<(readonly [Span, Uint8Array])[]> {
+  /**
+   * The bytes of each piece of each span. They are copies, so that no buffer of the pool is held
+   * while others are waited for.
+   */
+  async #read(spans: readonly Span[]): Promise<ReadSpan[]> {
     const { reads } = this.#parts;
     const { ino } = spans[0] as Span;
     let endBytes = 0;
     const joined = spans.map((span) => ({ ...span, offsetBytes: (endBytes += span.lengthBytes) - span.lengthBytes }));
     try {
       const range = await reads.readChunks(ino, joined);
-      const bytes = Buffer.concat(range.parts);
+      const copies = joined.map((span) => copyPieces(span, range.parts));
       range.release();
-      return joined.map((span) => [span, bytes.subarray(span.offsetBytes, span.offsetBytes + span.lengthBytes)]);
+      return copies;
     } catch (reason) {
       // A mount may have packed a chunk that does not unpack. It must not hold up other data.
       if (CfsError.from(reason).code !== "CORRUPT") throw reason;
       if (spans.length === 1) this.#noteDamage(spans[0] as Span, CfsError.from(reason));
-      const found: (readonly [Span, Uint8Array])[] = [];
+      const found: ReadSpan[] = [];
       for (const span of spans.length === 1 ? [] : spans) found.push(...(await this.#read([span])));
       return found;
     }
@@ -138,16 +143,19 @@ export class SegmentCopy {
     );
   }
 
-  async #take(segment: Segment, { target, isResting, source, pieces }: Span, bytes: Uint8Array, coldOwner: ColdOwner): Promise<void> {
+  async #take(
+    segment: Segment,
+    { target, isResting, source, pieces }: Span,
+    copies: readonly Uint8Array[],
+    coldOwner: ColdOwner,
+  ): Promise<void> {
     const key = [shardOfSegment(segment.id), target.k, target.m, target.hasOwnCode, target.driveClass, isResting, coldOwner].join();
     const { storedBytes = 1, rawBytes = 1 } = segment.chunks[source.chunkIndex] ?? {};
-    for (const piece of pieces) {
+    for (const [at, piece] of pieces.entries()) {
       if (this.#isFull(this.#loads.get(key), piece, segment)) await this.#store(key);
       const load: Load = this.#loads.get(key) ?? { target, isResting, coldOwner, pieces: [], sizeBytes: 0, storedBytes: 0, references: 0 };
       this.#loads.set(key, load);
-      const begin = piece.rawOffsetBytes - source.rawOffsetBytes;
-      const isAll = piece.lengthBytes === bytes.buffer.byteLength;
-      load.pieces.push({ piece, bytes: isAll ? bytes : Uint8Array.prototype.slice.call(bytes, begin, begin + piece.lengthBytes) });
+      load.pieces.push({ piece, bytes: copies[at] as Uint8Array });
       load.sizeBytes += piece.lengthBytes + pieceOverheadBytes;
       load.storedBytes += (piece.lengthBytes * storedBytes) / rawBytes;
       load.keepsChunks ||= coldOwner !== null || segment.isIndexed === true;
@@ -189,6 +197,15 @@ export class SegmentCopy {
     const copied = pieces.map(({ piece }, index) => ({ piece, extents: stored.extents[index] ?? [] }));
     await followCopy({ shard, goals: this.#parts.goals }, copied, target);
   }
+}
+
+/** The span lies at its `offsetBytes` in the parts. */
+function copyPieces(span: Span, parts: readonly Uint8Array[]): ReadSpan {
+  const shiftBytes = span.offsetBytes - span.source.rawOffsetBytes;
+  return [
+    span,
+    span.pieces.map(({ rawOffsetBytes, lengthBytes }) => Buffer.concat(cutViews(parts, rawOffsetBytes + shiftBytes, lengthBytes))),
+  ];
 }
 
 function spanOf({ references, goal: { target, isResting } }: CopiedChunk): Span[] {
