@@ -1,6 +1,8 @@
 /** A server that starts as its unit does, while disks are missing. Needs root and /dev/fuse. */
-import { globSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, globSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { dirname } from "node:path";
 import { MailServer } from "@cfs/notices/testing";
 import { freePort, TestNode, withNodes } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
@@ -24,6 +26,11 @@ function plug(...paths: readonly string[]): void {
     rmdirSync(path);
     renameSync(`${path}.away`, path);
   }
+}
+
+function readOnly(folder: string): Disposable {
+  execFileSync("mount", ["--bind", "-o", "ro", folder, folder]);
+  return { [Symbol.dispose]: () => void execFileSync("umount", ["-l", folder]) };
 }
 
 type Boot = (wait?: string) => Promise<void>;
@@ -111,5 +118,69 @@ test.skipIf(isSkipped)("no boot leaves out the only drive with a synced write, o
     unplug(early);
     await boot();
     expect(readFileSync(`${(await cluster.mount("again")).path}/file`, "utf8")).toBe(content);
+  });
+});
+
+test.skipIf(isSkipped)("with a read-only home, a lone drive takes no write", { timeout: 600_000 }, async () => {
+  await using mail = await MailServer.listen();
+  await withServer(2, mail, async (cluster, node, boot) => {
+    const [last = "", early = ""] = node.data;
+    const log = (): string => readFileSync(node.logPath, "utf8");
+    const pauseCount = (): number => log().split("waits up to an hour").length - 1;
+    const [folder = ""] = globSync(`${cluster.base}/.cfs/*/journal-1.json`).map((note) => dirname(note));
+    let booting: Promise<unknown>;
+    {
+      using _mount = readOnly(folder);
+      unplug(early);
+      await expect.poll(pauseCount, patiently).toBe(1);
+      expect(mail.subjects.at(-1)).toMatch(/^critical: server 1 does not run: a drive is away/);
+      expect(mail.mails.at(-1)?.text).toContain(`make ${folder} writable`);
+      await node.end("SIGKILL");
+      booting = boot().catch(String);
+      await expect.poll(pauseCount, patiently).toBe(2);
+    }
+    expect(await booting).toContain("cannot be changed (EROFS)");
+    await boot();
+    writeFileSync(`${(await cluster.mount()).path}/file`, content, { flush: true });
+    await node.end("SIGKILL");
+    unplug(last);
+    plug(early);
+    await expect(boot()).rejects.toThrow("only one drive has the last writes");
+  });
+});
+
+test.skipIf(isSkipped)("a start with another home leaves no wrong note for the next boot", { timeout: 600_000 }, async () => {
+  await using mail = await MailServer.listen();
+  await withServer(2, mail, async (cluster, node, boot) => {
+    const [last = "", early = ""] = node.data;
+    const [note = ""] = globSync(`${cluster.base}/.cfs/*/journal-1.json`);
+    const other = `${cluster.base}/other`;
+    cpSync(`${cluster.base}/.cfs`, `${other}/.cfs`, { recursive: true });
+    const byHand = async (...flags: string[]): Promise<void> => {
+      await node.start(["start", "--no-index", ...flags], { ...cluster.environment, HOME: other });
+      await node.end("SIGKILL");
+    };
+    await node.end("SIGKILL");
+    {
+      using _mount = readOnly(dirname(note));
+      unplug(early);
+      await expect(byHand("--degraded")).rejects.toThrow("cannot be changed (EROFS)");
+      plug(early);
+      await byHand();
+    }
+    // The note is still there, but no drive names it.
+    expect(readFileSync(note, "utf8")).toContain("null");
+    unplug(last);
+    await expect(boot()).rejects.toThrow("nothing shows that the others have the last writes");
+    plug(last);
+    await boot();
+    await expect.poll(() => existsSync(note), patiently).toBe(true);
+    await node.end("SIGKILL");
+
+    unplug(early);
+    await byHand("--degraded");
+    plug(early);
+    unplug(last);
+    await expect(boot()).rejects.toThrow("nothing shows that the others have the last writes");
   });
 });

@@ -2,63 +2,20 @@
  * Whether a server may start without a drive while no operator is there to decide.
  *
  * The journal writes to two drives or more while it has them. So any one drive may be missing,
- * unless it was the last that worked. The others cannot know that, because they were away. So
- * `~/.cfs/CLUSTER/journal-NUMBER.json` says it, as { "loneDriveId": 32 hex or null }.
- *
- * Invariant: that note is true or gone before the journal acknowledges a write. Without the note,
- * only an operator can leave a drive out.
+ * unless it was the last that worked. A note says whether it was (lone-drive-note.ts). Without the
+ * note, only an operator can leave a drive out.
  */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { mustHaveHome, readRegistry } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
 import { noteCluster } from "./cluster-note.ts";
+import { notedLoneDrive } from "./lone-drive-note.ts";
 import type { NodeOptions } from "./node-parts.ts";
 
 type Options = Pick<NodeOptions, "home" | "degraded" | "isUnattended">;
-
-const noteOf = (home: string, { clusterId, node }: OpenDrives): string => join(home, ".cfs", clusterId, `journal-${node}.json`);
-
-/** Undefined without a whole note. */
-function loneDriveIn(note: string): unknown {
-  try {
-    return (JSON.parse(readFileSync(note, "utf8")) as { loneDriveId?: unknown }).loneDriveId;
-  } catch {
-    return undefined;
-  }
-}
-
-function syncFolder(path: string): void {
-  const folder = openSync(path, "r");
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
-  }
-}
-
-/** For the journal. It blocks, so that no acknowledgement overtakes the note. */
-export function loneCopyNoter(logger: Logger, { home, isUnattended }: Options, drives: OpenDrives): (driveId: string | null) => void {
-  const note = noteOf(home, drives);
-  // A start by hand must keep the note true for the next boot.
-  const isKept = isUnattended === true || existsSync(note);
-  return (loneDriveId) => {
-    if (!isKept || loneDriveIn(note) === loneDriveId) return;
-    try {
-      mkdirSync(dirname(note), { recursive: true, mode: 0o700 });
-      // This works on a full disk too.
-      rmSync(note, { force: true });
-      syncFolder(dirname(note));
-      writeFileSync(note, `${JSON.stringify({ loneDriveId })}\n`, { mode: 0o600, flush: true });
-      syncFolder(dirname(note));
-    } catch (reason) {
-      logger.error("the drives with the last writes were not noted", { path: note, reason: CfsError.from(reason).text });
-    }
-  };
-}
 
 async function missingIds({ list, nodeId }: OpenDrives): Promise<string[]> {
   const registry = await readRegistry(
@@ -82,7 +39,7 @@ export async function mustHaveLastWrites(logger: Logger, { home, degraded, isUna
       "start with --degraded, or with `degraded: true` in the configuration, until you have replaced it";
     return new CfsError("NO_DEVICE", text, { details: { next } });
   };
-  const [loneId, { list, unusable }] = [loneDriveIn(noteOf(home, drives)), drives];
+  const [loneId, { list, unusable }] = [await notedLoneDrive(drives), drives];
   if (typeof loneId === "string" && !list.some(({ driveId }) => driveId === loneId))
     throw refusal(`only one drive has the last writes, and it is missing: ${drives.nameOf(loneId)}`);
   if (unusable.length === 0) return;

@@ -12,7 +12,7 @@ import { NativeAppends } from "@cfs/native";
 import { NetworkTransport } from "@cfs/rpc";
 import type { Connection, Relay, Transport } from "@cfs/rpc";
 import { loadTierEarly, mustBeRestored } from "@cfs/tier";
-import { loneCopyNoter } from "./missing-drives.ts";
+import { loneCopyNoter } from "./lone-drive-note.ts";
 import type { NodeOptions, NodeParts } from "./node-parts.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
@@ -64,7 +64,7 @@ export async function openNodeBase(
       driveName: (driveId) => drives.nameOf(driveId),
       isDegraded: options.degraded,
       plan: drives.plan,
-      onLoneCopy: loneCopyNoter(logger, options, drives),
+      onLoneCopy: await loneCopyNoter(logger, options, drives),
     },
     (driveId, reason) => onDriveFailed(driveId, reason),
   );

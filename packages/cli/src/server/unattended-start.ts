@@ -48,7 +48,7 @@ export async function startMaybeUnattended(
     if (signal.aborted) throw reason;
     const { text, details } = CfsError.from(reason);
     using _alive = setInterval(() => undefined, 60_000);
-    await reportNotRunning(options, { text, next: String(details["next"] ?? "") }, (line) => stderr.write(line));
+    await reportNotRunning(options, { text, next: String(details["next"] ?? "") }, (line) => stderr.write(line), signal);
     throw reason;
   }
 }

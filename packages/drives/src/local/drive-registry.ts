@@ -3,8 +3,9 @@
  * that is in service.
  *
  *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
- *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts },
- *   "checksum": CRC-32 of the JSON without this field and without spaces; since 0.5.0 }
+ *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts }, "noteHome":
+ *   "/var/lib/cfs", "checksum": CRC-32 of the JSON without this field and without spaces; since
+ *   0.5.0 }
  *
  * Why: drives come and go while the server runs, and the command line of the next start knows
  * nothing of it. The table in the state says what counts; the registry says where a drive was last
@@ -35,6 +36,8 @@ export interface DriveRegistry {
   readonly drives: readonly RegisteredDrive[];
   /** Where journal and state lie. Default: the usual plan. */
   readonly plan?: CopyPlan;
+  /** The home whose note says whether a boot may leave out a drive. Default: no note counts. */
+  readonly noteHome?: string | undefined;
 }
 
 function checksumOf(fields: object): number {
@@ -52,7 +55,7 @@ export function parseRegistry(text: string): DriveRegistry | null {
   }
   const { checksum, ...fields } = (value ?? {}) as Readonly<Record<string, unknown>>;
   if (checksum !== undefined && checksum !== checksumOf(fields)) return null;
-  const { format, sequence, nodeId, drives, plan } = fields;
+  const { format, sequence, nodeId, drives, plan, noteHome } = fields;
   if (format !== registryFormat || typeof sequence !== "number" || typeof nodeId !== "string" || !Array.isArray(drives)) return null;
   if (plan !== undefined && !isCopyPlan(plan)) return null;
   const entries = drives.flatMap((entry: unknown): RegisteredDrive[] => {
@@ -60,7 +63,7 @@ export function parseRegistry(text: string): DriveRegistry | null {
     if (typeof driveId !== "string" || typeof path !== "string" || (state !== "member" && state !== "removed")) return [];
     return [{ driveId, path, state }];
   });
-  return { sequence, nodeId, drives: entries, ...(plan !== undefined && { plan }) };
+  return { sequence, nodeId, drives: entries, ...(plan !== undefined && { plan }), ...(typeof noteHome === "string" && { noteHome }) };
 }
 
 /** The newest registry of the node that the directories hold; null when none has one. */

@@ -103,6 +103,7 @@ export class DriveSet {
   readonly copies: CopyKeeper;
   #removed: RegisteredDrive[] = [];
   #registrySequence = 0;
+  #noteHome: string | undefined;
   readonly #registryWrites: Serial = new Serial();
   readonly #turns: Serial = new Serial();
   readonly #background: Set<Promise<unknown>> = new Set();
@@ -164,6 +165,7 @@ export class DriveSet {
       nodeId,
     );
     this.#registrySequence = registry?.sequence ?? 0;
+    this.#noteHome = registry?.noteHome;
     this.#removed = (registry?.drives ?? []).filter(({ state }) => state === "removed");
     for (const { driveId, path, state } of registry?.drives ?? []) {
       if (state === "removed") continue;
@@ -424,9 +426,9 @@ export class DriveSet {
   async #writeRegistryOnce(): Promise<boolean> {
     const { open, nodeId, clock, logger } = this.#parts;
     const registry = { sequence: ++this.#registrySequence, nodeId, drives: this.#registeredDrives(), plan: this.copies.plan };
-    const paths = open.map(({ path }) => path);
+    const [paths, noteHome] = [open.map(({ path }) => path), this.#noteHome];
     let isWritten = false;
-    const writing = writeRegistry(paths, registry, logger).then((isEverywhere) => (isWritten = isEverywhere));
+    const writing = writeRegistry(paths, { ...registry, noteHome }, logger).then((isEverywhere) => (isWritten = isEverywhere));
     await waitAtMost(clock, registryWaitMs, writing);
     return isWritten;
   }

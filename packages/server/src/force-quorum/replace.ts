@@ -17,6 +17,7 @@ import { noUpdate, stateSpace } from "@cfs/replication";
 import type { GroupUpdate } from "@cfs/replication";
 import { secretsName } from "@cfs/trust";
 import { recordPages } from "@cfs/tier/recovery";
+import { withdrawNote } from "../lone-drive-note.ts";
 import { openState } from "../main.ts";
 import { replacedName } from "../repair-mark.ts";
 import type { OwnSurvivor } from "./own-survivor.ts";
@@ -67,6 +68,7 @@ export async function replaceMetadata(own: OwnSurvivor, order: Order): Promise<v
     throw new CfsError("NOT_FOUND", "none of these drives has the state that the repair has prepared", {
       details: { next: "name the same drives as before" },
     });
+  await withdrawNote(parts.logger, drives);
   await moveAside(own, order);
   await forgetAbsentDrives(own);
   await using stack = new AsyncDisposableStack();

@@ -1,7 +1,7 @@
 /** A drive that its owner takes away is no failure, and one that comes back is of use again. */
 import { CfsError } from "@cfs/core";
 import { expect, test } from "vitest";
-import { appendOne, bedWith, durable, openOn, payloadOf, replayAll } from "./testing/journal-bed.ts";
+import { appendOne, bedWith, durable, openOn, payloadOf, quiet, replayAll } from "./testing/journal-bed.ts";
 import type { Bed } from "./testing/journal-bed.ts";
 import type { Journal } from "./journal.ts";
 
@@ -20,6 +20,22 @@ test("a drive is an error in the log when it fails, and none when its owner take
   bed.io.setRules([{ on: "write", path: "/d1/**", fail: "IO" }]);
   await fill(journal, bed, 5);
   expect([bed.failed, bed.errors]).toEqual([["/d0", "/d1"], ["the journal no longer uses a drive"]]);
+  await journal.close();
+});
+
+test("nothing is acknowledged on a lone drive that the owner refuses", async () => {
+  const bed = await bedWith({ driveCount: 2 });
+  const refusal = new CfsError("IO", "the note cannot be changed");
+  bed.onLoneCopy = (driveId) => {
+    if (driveId !== null) throw refusal;
+  };
+  const journal = await openOn(bed);
+  await fill(journal, bed, 5);
+  bed.io.setRules([{ on: "write", path: "/d1/**", fail: "IO" }]);
+  appendOne(journal, 100);
+  await expect.poll(() => bed.broken).toBe(refusal);
+  await quiet();
+  expect([bed.durableIndex, journal.durableIndex]).toEqual([5, 5]);
   await journal.close();
 });
 

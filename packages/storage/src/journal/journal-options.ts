@@ -16,7 +16,7 @@ export interface JournalParts {
   readonly log: Logger;
 }
 
-/** Facts for the owner. Called synchronously; they must not throw. */
+/** Facts for the owner. Called synchronously; only `onLoneCopy` may throw. */
 export interface JournalListener {
   /** Everything up to `index` is on every copy; rising, once per completed batch. */
   onDurable(index: number): void;
@@ -24,7 +24,8 @@ export interface JournalListener {
   onSynced?(milliseconds: number): void;
   /**
    * The only drive that has the newest records, or null when several have them. Called at each
-   * change, and before those records count as durable.
+   * change, and before those records count as durable. If it throws, they never do, and the
+   * journal breaks with that error.
    */
   onLoneCopy?(driveId: string | null): void;
   /** A drive failed or hung: the journal has dropped it and goes on without it. */

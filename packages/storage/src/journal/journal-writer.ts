@@ -24,6 +24,8 @@ import type { JournalTail } from "./journal-tail.ts";
 /** How long after a drive had no space a write is tried again. */
 const fullMs = 500;
 
+const loneIdOf = ({ copies }: LogFile): string | null => (copies.length === 1 ? (copies[0] as FileCopy).state.drive.driveId : null);
+
 export class JournalWriter {
   readonly counts: WriterCounts = { appendCount: 0, nativeCount: 0, frameCount: 0, frameBytes: 0, stallCount: 0 };
   readonly files: JournalFiles;
@@ -164,13 +166,21 @@ export class JournalWriter {
     const { current, files } = this;
     if (this.#pendingBytes > 0 || this.#mustRoll || this.#isClosing || !this.hasRoom || this.lacksSpace) return false;
     if (files.isBusy(current) || !files.hasEnoughCopies(current)) return false;
-    if (current.copies.length === 1) this.#noteCopies(current);
+    // The listener hears of a lone copy from a frame of this writer, which it can still refuse.
+    if (current.copies.length === 1 && loneIdOf(current) !== this.#loneId) return false;
     return this.#loans.begin(borrower, current, this);
   }
 
-  #noteCopies({ copies }: LogFile): void {
-    const loneId = copies.length === 1 ? (copies[0] as FileCopy).state.drive.driveId : null;
-    if (loneId !== this.#loneId) this.#listener.onLoneCopy?.((this.#loneId = loneId));
+  /** False: the listener has refused these copies. */
+  #noteCopies(file: LogFile): boolean {
+    const loneId = loneIdOf(file);
+    try {
+      if (loneId !== this.#loneId) this.#listener.onLoneCopy?.((this.#loneId = loneId));
+    } catch (reason) {
+      if (!(reason instanceof CfsError)) throw reason;
+      this.#break(reason);
+    }
+    return this.#broken === null;
   }
 
   recall(): void {
@@ -351,8 +361,8 @@ export class JournalWriter {
     while (this.#writeWaiters.length > 0) this.#writeWaiters.pop()?.();
     let isDone = false;
     for (let frame = this.#flight[0]; frame !== undefined && this.#isDurable(frame); frame = this.#flight[0]) {
+      if (!this.#noteCopies(frame.file)) return;
       this.#flight.shift();
-      this.#noteCopies(frame.file);
       this.#listener.onSynced?.(this.#parts.clock.monotonicMs() - frame.submittedMs);
       frame.chunk.pinCount--;
       this.#pendingBytes -= frame.sizeBytes;

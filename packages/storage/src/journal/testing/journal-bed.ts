@@ -34,6 +34,7 @@ export interface Bed {
   readonly errors: string[];
   durableIndex: number;
   broken: Error | null;
+  onLoneCopy?: (driveId: string | null) => void;
 }
 
 export interface BedOptions {
@@ -109,6 +110,7 @@ export async function openOn(
     onDriveFailed: (drive: JournalDrive) => {
       bed.failed.push(drive.path);
     },
+    onLoneCopy: (driveId: string | null) => bed.onLoneCopy?.(driveId),
     onBroken: (error: Error) => {
       bed.broken = error;
     },
