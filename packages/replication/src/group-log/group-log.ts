@@ -335,7 +335,9 @@ export class FileGroupLog implements GroupLog {
 
   #break(reason: CfsError): void {
     if (this.#broken !== null) return;
-    this.#broken = new CfsError("IO", "the group log cannot go on: a write failed", { cause: reason });
+    // A reason with a next step is what the operator has to read.
+    const text = "next" in reason.details ? reason.text : "the group log cannot go on: a write failed";
+    this.#broken = new CfsError("IO", text, { cause: reason, details: reason.details });
     if (this.#closing === null) this.#logger.error("the group log is broken", { reason: reason.message });
     for (const { reject } of [...this.#flight.splice(0), ...this.#waiting.splice(0)]) reject(this.#broken);
     for (const { reject } of this.#durableWaiters.splice(0)) reject(this.#broken);
