@@ -133,3 +133,18 @@ test.skipIf(isSkipped)("mistakes change nothing, and a repeated command goes on"
   expect([unmounted.code, unmounted.all]).toEqual([1, expect.stringContaining("a server of a cluster has used these directories")]);
   expect((await doctor(n1)).lines).toContainEqual(expect.stringMatching(/^problem drive: the drives hold no file system/));
 });
+
+test.skipIf(isSkipped)("the unit starts with a disk that is missing, or answers with errors", { timeout: 400_000 }, async () => {
+  const n1 = await (await newSite())("n1", ["/srv/d1", "/srv/d2", "/home/d3"]);
+  await n1.must("mkdir /srv/d2/cfs && cfs setup init --shards 1 --data /srv/d1 --data /srv/d2/cfs --data /home/d3");
+  // A FUSE mount without its program fails each call, as a file system that has shut down does.
+  const dead = (disk: string): string =>
+    `mount -i -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other dead ${disk} 3<>/dev/fuse`;
+  const shortWait = String.raw`printf '[Service]\nEnvironment=CFS_DRIVE_WAIT=1s\nRestart=no\n'`;
+  await n1.must(`${shortWait} >/etc/systemd/system/cfs-server.service.d/wait.conf && systemctl daemon-reload`);
+  for (const fault of [dead("/srv/d2"), "umount /srv/d2 && umount /srv/d2"]) {
+    await n1.must(`systemctl stop cfs-server && ${fault} && ! stat /srv/d2/cfs && systemctl start cfs-server`);
+    const last = "journalctl --unit cfs-server --output cat | grep 'cfs serves on' | tail -1";
+    await expect.poll(() => n1.must(last), { timeout: 60_000 }).toContain("1 missing (/srv/d2/cfs)");
+  }
+});

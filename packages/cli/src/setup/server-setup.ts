@@ -243,7 +243,6 @@ async function checkHost(entry: Entry, servers: Servers, ui: Ui): Promise<void> 
   const { mustNotBeOfCluster } = await import("@cfs/server");
   for (const { data } of entry.kind === "init" || entry.token === null ? servers.map((one) => one.options) : [])
     if (!holdFileSystem(data)) mustNotBeOfCluster(serviceHome, data);
-  for (const server of servers) dropInOf(server);
 }
 
 function dropInOf({ options, unit }: Server): string {

@@ -36,7 +36,8 @@ test("the server starts after each mount that may hold one of its drives", () =>
 });
 
 test("the sandbox opens only as far as the drives need it", () => {
-  expect(settings("/srv/cfs/d1", "/homework")).toEqual(["ReadWritePaths=-/srv/cfs/d1", "ReadWritePaths=-/homework"]);
-  expect(settings("/home/d1")).toEqual(["AssertPathExistsGlob=", "ReadWritePaths=-/home/d1", "ProtectHome=read-only"]);
+  expect(settings("/srv/cfs/d1", "/homework")).toEqual(["ProtectSystem=full"]);
+  expect(settings("/home/d1")).toEqual(["AssertPathExistsGlob=", "ProtectSystem=full", "ProtectHome=no"]);
+  expect(settings("/usr/local/d1")).toContain("ProtectSystem=no");
   expect(settings("/var/tmp/d1")).toContain("PrivateTmp=no");
 });

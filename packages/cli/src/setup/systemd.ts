@@ -61,7 +61,7 @@ function mountsAround(path: string): string[] {
 
 /**
  * Starts the server after its disks, and opens its sandbox for them. `data` has no symbolic links.
- * The assertion is that of the unit of 0.1.0, which knows drives below /srv/cfs only.
+ * The unit of 0.1.0 knows drives below /srv/cfs only, by an assertion and ProtectSystem=strict.
  */
 export function drivesDropIn(data: readonly string[], unit: string = serverUnit): string {
   const isAnyIn = (places: RegExp): boolean => data.some((path) => places.test(`${path}/`));
@@ -73,9 +73,10 @@ export function drivesDropIn(data: readonly string[], unit: string = serverUnit)
     ...[...new Set(data.flatMap(mountsAround))].map((mount) => `After=${mount}`),
     ...(isInSrv ? [] : ["AssertPathExistsGlob="]),
     "[Service]",
-    // With "-", a drive that is missing does not keep a degraded server from its start.
-    ...data.map((path) => `ReadWritePaths=${unitWord(`-${path}`)}`),
-    ...(isAnyIn(/^\/(?:home|root|run\/user)\//) ? ["ProtectHome=read-only"] : []),
+    // No ReadWritePaths: its "-" forgives only a path that does not exist. With a disk that answers
+    // with an error, systemd would not even run the program.
+    `ProtectSystem=${isAnyIn(/^\/(?:usr|boot|efi|etc)\//) ? "no" : "full"}`,
+    ...(isAnyIn(/^\/(?:home|root|run\/user)\//) ? ["ProtectHome=no"] : []),
     ...(isAnyIn(/^(?:\/var)?\/tmp\//) ? ["PrivateTmp=no"] : []),
     "",
   ].join("\n");
