@@ -41,7 +41,7 @@ interface CallOptions {
 /** Bytes go as they are, and any other request as JSON. */
 export async function post<Reply>(name: string, request: object, options: CallOptions = {}): Promise<Reply> {
   const { signal, timeoutMs = 20_000, headers, keepalive = false } = options;
-  const type = request instanceof ArrayBuffer ? "application/octet-stream" : "application/json";
+  const type = request instanceof Blob ? "application/octet-stream" : "application/json";
   let response: Response;
   let body: unknown;
   try {
@@ -49,7 +49,7 @@ export async function post<Reply>(name: string, request: object, options: CallOp
       method: "POST",
       keepalive,
       headers: { ...headers, "content-type": type, "x-cfs-proof": localStorage.getItem(proofKey) ?? "" },
-      body: request instanceof ArrayBuffer ? request : JSON.stringify(request),
+      body: request instanceof Blob ? request : JSON.stringify(request),
       // With "no-referrer", some browsers hide the origin, which the server checks.
       referrerPolicy: "strict-origin",
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])]),

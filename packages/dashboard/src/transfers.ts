@@ -69,22 +69,30 @@ async function followToEnd(transfer: Transfer, id: string): Promise<void> {
   }
 }
 
+/** A request whose file cannot be read fails like one to a server that is down. */
+async function mustBeReadable(bytes: Blob): Promise<void> {
+  const read = await bytes.arrayBuffer().catch(() => new ArrayBuffer(0));
+  if (read.byteLength === 0)
+    throw new CallError(400, { code: "IO", message: "the browser cannot read the file, or it has changed", next: "choose it again" });
+}
+
 async function sendPieces(transfer: Transfer, file: File, id: string): Promise<void> {
   let stepBytes = piece.bytesMin;
   const sendNext = async (): Promise<void> => {
     const [offsetBytes, beganMs, wantedBytes] = [transfer.doneBytes, performance.now(), stepBytes];
-    const bytes = await file
-      .slice(offsetBytes, offsetBytes + wantedBytes)
-      .arrayBuffer()
-      .catch(() => new ArrayBuffer(0));
-    if (bytes.byteLength === 0)
-      throw new CallError(400, { code: "IO", message: "the browser cannot read the file, or it has changed", next: "choose it again" });
+    // The browser streams a slice from its disk. An ArrayBuffer would pass through the page.
+    const bytes = file.slice(offsetBytes, offsetBytes + wantedBytes);
     // After a failure, the next attempt is small.
     stepBytes = piece.bytesMin;
-    await post("upload-piece", bytes, { headers: { "x-cfs-transfer": id, "x-cfs-offset": String(offsetBytes) } });
+    try {
+      await post("upload-piece", bytes, { headers: { "x-cfs-transfer": id, "x-cfs-offset": String(offsetBytes) } });
+    } catch (error) {
+      await mustBeReadable(bytes);
+      throw error;
+    }
     const factor = Math.min(4, piece.aimMs / (performance.now() - beganMs));
     stepBytes = Math.max(piece.bytesMin, Math.min(piece.bytesMax, Math.floor(wantedBytes * factor)));
-    transfer.doneBytes += bytes.byteLength;
+    transfer.doneBytes += bytes.size;
   };
   for (; transfer.doneBytes < file.size && !transfer.isStopping; changed()) await despiteGaps(sendNext);
 }
