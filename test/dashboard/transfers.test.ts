@@ -1,6 +1,6 @@
 /** Needs root, FUSE and Chromium. Uploads and downloads, on a real server with certificates. */
 import { randomBytes } from "node:crypto";
-import { chmod, chown, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readdir, readFile, stat, symlink, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
@@ -157,6 +157,42 @@ async function freeSpaceOfLeftUploads({ page: firstTab, cfs, paste, first }: Des
   expect(large.equals(await readFile(join(mount, "tight/left")))).toBe(true);
 }
 
+async function hideFolderOfGateway({ page }: Desk, mount: string): Promise<void> {
+  const versions = join(mount, "bucket/.cfs-s3/versions");
+  await mkdir(versions, { recursive: true });
+  await writeFile(join(versions, "old"), "kept", { flush: true });
+  await writeFile(join(mount, "bucket/object"), "", { flush: true });
+  const panel = new TransferPanel(page);
+  await panel.goTo("/bucket");
+  await expectText(page, "Present files", "object");
+  expect(await page.getByRole("region", { name: "Present files", exact: true }).innerText()).not.toContain(".cfs-s3");
+  await panel.goTo("/bucket/.cfs-s3/versions");
+  await expectText(page, "Present files", "The S3 gateway keeps");
+  expect(await page.getByRole("button", { name: "Upload files" }).count()).toBe(0);
+  for (const place of [
+    { directory: "/bucket/.cfs-s3/versions", name: "old" },
+    { directory: "/bucket/\\x2ecfs-s3/versions", name: "old" },
+    { directory: "/tight", name: ".cfs-s3" },
+  ])
+    expect(await ask(page, "upload-begin", { ...place, sizeBytes: 0, mayReplace: true })).toContain("belongs to cfs itself");
+  expect(await readFile(join(versions, "old"), "utf8")).toBe("kept");
+}
+
+async function refuseChangedFile({ page, cluster }: Desk, mount: string): Promise<void> {
+  const [panel, local] = [new TransferPanel(page), join(cluster.base, "changing")];
+  await writeFile(local, large);
+  await panel.goTo("/");
+  const pieces = await panel.holdPieces();
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), panel.press("Upload files")]);
+  await chooser.setFiles(local);
+  await pieces.whenHeld;
+  await writeFile(local, randomBytes(large.length));
+  await utimes(local, 1, 1);
+  await pieces.release();
+  await panel.finish("or it has changed");
+  expect(await readdir(mount)).not.toContain("changing");
+}
+
 async function keepRolesApart(desk: Desk, mount: string): Promise<void> {
   await mkdir(join(mount, "a"));
   await desk.cfs("admin tenant create a --path /a");
@@ -199,6 +235,8 @@ test.skipIf(whySkipped("the dashboard") !== null)("files go up and down in a bro
     await neverRunPages(desk, data);
     await storeWholeOrNothing(desk, data);
     await freeSpaceOfLeftUploads(desk, path);
+    await hideFolderOfGateway(desk, path);
+    await refuseChangedFile(desk, path);
     await keepRolesApart(desk, path);
     const audit = await desk.paste(`cfs admin audit --server ${desk.first.address}`);
     for (const line of [/upload file.*\/data\/large.*ok/, /download file.*monday.*ok/, /upload file.*\/data\/over.*QUOTA/])

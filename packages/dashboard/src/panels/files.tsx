@@ -20,6 +20,7 @@ import { moment, shown, userName } from "../text.ts";
 import { DownloadButton, UploadButton } from "./transfers.tsx";
 
 const isDirectory = ({ facts }: BrowsedEntry): boolean => facts.kind === "directory";
+const isOfGateway = (path: string): boolean => path.split("/").includes(".cfs-s3");
 
 export function FilePathPanel(): JSX.Element {
   const { snapshot } = usePlace();
@@ -132,6 +133,9 @@ function Listing({ path, facts, entries, paging }: BrowseDirectoryReply & { read
         <strong>{sizeText(facts)}</strong> owner {userName(facts.uid)}, group {facts.gid}, mode {facts.mode.toString(8)}, modified{" "}
         {moment(facts.modifiedMs)}
       </p>
+      {isOfGateway(path) && (
+        <p>The S3 gateway keeps the old versions and unfinished uploads of a bucket here. Use an S3 client for them.</p>
+      )}
       {facts.kind === "directory" && (
         <Table
           key={`${path} ${snapshot}`}
@@ -156,7 +160,9 @@ export function FilesPanel(): JSX.Element {
       {snapshot !== "" && <a href={placeLink({ path })}>Back to the present</a>}
       {snapshot !== "" && facts !== null && <RestoreAction request={{ snapshot, path }} path={path} />}
       {facts?.kind === "file" && <DownloadButton path={path} snapshot={snapshot} />}
-      {snapshot === "" && facts?.kind === "directory" && !answer.isPlaceholderData && <UploadButton directory={path} />}
+      {snapshot === "" && facts?.kind === "directory" && !answer.isPlaceholderData && !isOfGateway(path) && (
+        <UploadButton directory={path} />
+      )}
       {snapshot === "" && facts?.kind === "directory" && <SnapshotCreateAction path={path} />}
     </div>
   );

@@ -1,5 +1,5 @@
 /** A directory as a long list. Only an order by size, owner or time reads the inodes. */
-import { discardsInode, isDraftName } from "@cfs/core";
+import { bucketFolder, discardsInode, isDraftName } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { matcherOf } from "@cfs/core/paging";
 import type { ListRules, PageQuery } from "@cfs/core/paging";
@@ -41,6 +41,9 @@ const rules: ListRules<Row> = {
 
 export const isBrowsed = ({ ino, name }: Pick<NamedDirent, "ino" | "name">): boolean => ino !== discardsInode && !isDraftName(name);
 
+/** The dashboard shows a bucket as an S3 client sees it. Its own folder opens only by its path. */
+const isListed = (dirent: NamedDirent): boolean => isBrowsed(dirent) && !(dirent.name === bucketFolder && dirent.kind === "directory");
+
 /** Printable ASCII without a backslash is its own spelling, and most names are that. */
 const textOf = (name: Name): string => (/^[ -[\]-~]*$/.test(name) ? name : spelled(name));
 
@@ -60,7 +63,7 @@ export function directoryList({ views, cut, directory, tenantId, isGone }: Liste
     rules,
     async *batches() {
       for await (const entries of directoryBatches(views, cut, directory.ino)) {
-        const rows = entries.filter(isBrowsed).map((dirent): Row => ({ dirent, text: textOf(dirent.name), isGone: false, inode: null }));
+        const rows = entries.filter(isListed).map((dirent): Row => ({ dirent, text: textOf(dirent.name), isGone: false, inode: null }));
         const completed = needsInodes || needsGone ? await complete(rows.filter(({ text }) => fits(text))) : rows;
         yield { rows: completed, readCount: entries.length };
       }
