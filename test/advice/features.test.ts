@@ -30,11 +30,13 @@ async function closeOverdueFile(follower: Follower): Promise<void> {
   await operator.must("policy set /records retention=1h retention.after=1s");
   await using file = await open(join(operator.mount.path, "records/log"), "w");
   await file.writeFile("entry", { flush: true });
+  const named = async (): Promise<string> => (await follower.advice("lock-overdue")).head.text;
+  await expect.poll(named, { timeout: 60_000 }).toContain("the file /records/log has been due");
   const advice = await follower.advice("lock-overdue");
-  expect(advice.screen).toContain("lsof +D");
-  const directory = /^\/\S+/m.exec(await follower.follow(advice))?.[0] ?? "";
+  expect(advice.head.advice).toContain("lsof with that file");
+  expect(await follower.follow(advice)).toContain("/records");
   // With -p, lsof leaves the files of other tests alone, whose mounts may hang.
-  const words = ["-t", "-a", "-p", String(process.pid), "+D", operator.mount.path + directory];
+  const words = ["-t", "-a", "-p", String(process.pid), join(operator.mount.path, "records/log")];
   expect((await run("lsof", words, commandLimit)).stdout).toBe(`${process.pid}\n`);
   await file.close();
   await operator.settled();

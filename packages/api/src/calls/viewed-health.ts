@@ -20,7 +20,7 @@ const plainKinds = words(`
   writers-wait class-full moving move-blocked auto-saves not-checked repair-waits no-place state-copies no-issuer tenant-full tenant-no-quota
   partly-encrypted server-overloaded mixed-releases in-epochs upgrade-unfinished server-maintenance healing server-draining
   server-drained drive-draining drive-slow mount-detour mount-silent one-parity reencoding reencoding-waits votes-in-one-domain slow-io
-  disk-shared numbers-low latency-missed quota-full quota-soft lock-overdue scrub fsck server-joined epoch shards-lost stall restore
+  disk-shared numbers-low latency-missed quota-full quota-soft scrub fsck server-joined epoch shards-lost stall restore
 `);
 
 /** What a viewer reads instead of a text that can have names. */
@@ -36,6 +36,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["notice-fails", "notices do not reach a target"],
   ["notices-not-restored", "the restore has not brought back the targets of notices"],
   ["schedule", "a schedule of snapshots fails"],
+  ["lock-overdue", "a file has been due for its lock for over an hour"],
   ["cache-too-large", "a cache is too large"],
   ["discard-waits", "a discarded directory waits"],
   ["setting-unmet", "the drives cannot meet the setting of a directory"],

@@ -51,6 +51,8 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
   readonly scheduleWarnings?: readonly string[];
   /** For how long an open file has been waiting for its lock, behind its time. */
   readonly retentionOverdueSec?: number;
+  /** Empty if it is not known. */
+  readonly overduePath?: () => string;
   readonly cacheWarnings?: readonly string[];
   readonly discardWarnings?: readonly string[];
   /** File data that only snapshots hold. */
@@ -302,8 +304,12 @@ function warningsOf(facts: HealthFacts): Reason[] {
   found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
   found.push(...ofLines("discard-waits", facts.discardWarnings ?? [], "more discarded directories wait"));
   if ((facts.retentionOverdueSec ?? 0) > 3_600) {
-    const advice = "a program must close it; to find that program, run lsof +D on each mount, for each directory with a default";
-    found.push(reason("lock-overdue", "a file has been due for its lock for over an hour", { advice }));
+    const path = facts.overduePath?.() ?? "";
+    const how = path === "" ? "lsof +D on each mount, for each directory with a default" : "lsof with that file on each mount";
+    const advice = `a program must close it; to find that program, run ${how}`;
+    found.push(
+      reason("lock-overdue", `${path === "" ? "a file" : `the file ${path}`} has been due for its lock for over an hour`, { advice }),
+    );
   }
   return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];
 }

@@ -30,6 +30,7 @@ import { memoryDetails } from "./memory-details.ts";
 import type { MemoryParts } from "./memory-details.ts";
 import { numberReasons, numberShares } from "./number-health.ts";
 import { withOldFields } from "./old-fields.ts";
+import { OverdueFile } from "./overdue-file.ts";
 import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
@@ -45,7 +46,7 @@ type StatusPorts = StoragePorts &
   Ports<"log" | "sessions" | "views" | "snapshots" | "schedules" | "keep" | "trash" | "discards" | "quotas" | "rates" | "savings">;
 
 export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
-  readonly engine: StatusPorts;
+  readonly engine: StatusPorts & Ports<"paths">;
   readonly tier: Pick<TierHost, "lead">;
   readonly time: Pick<ClusterTime, "report">;
   readonly upgrade: Pick<Upgrade, "report">;
@@ -82,12 +83,14 @@ const measureWaitMs = 1_000;
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
   readonly #dark: DarkStatus;
+  readonly #overdue: OverdueFile;
   readonly #refreshes: SharedRound<void>;
   readonly #options: NodeStatusOptions;
 
   constructor(parts: NodeStatusParts, options: NodeStatusOptions) {
     this.#parts = parts;
     this.#dark = new DarkStatus(parts);
+    this.#overdue = new OverdueFile(parts);
     this.#refreshes = new SharedRound(parts.clock, () => this.refresh());
     this.#options = options;
   }
@@ -197,6 +200,7 @@ export class NodeStatus {
       layout: engine.segments.layout,
       scheduleWarnings: engine.schedules.warnings,
       retentionOverdueSec: this.retention.overdueSec,
+      overduePath: () => this.#overdue.path(),
       cacheWarnings: engine.keep.caches.warnings,
       discardWarnings: engine.discards.worker.warnings,
       heldBytes: this.snapshots.heldBytes,

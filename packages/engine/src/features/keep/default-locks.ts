@@ -70,6 +70,10 @@ export class DefaultLocks {
     return nowSec - this.#overdue.seenSec > 2 * retrySec ? 0 : Math.max(0, nowSec - this.#overdue.sinceSec);
   }
 
+  get overdueIno(): number {
+    return this.#overdue.ino;
+  }
+
   /** These inodes wait as if they had just come to the directory. */
   async arrive(directory: InodeNumber, inos: readonly InodeNumber[]): Promise<void> {
     const { count } = this.#parts.shards;

@@ -84,8 +84,8 @@ export interface Summary {
   readonly problems: readonly RepairProblem[];
   /** An older release has no trash. */
   readonly trash?: TrashSums & { readonly earlyBytes: number };
-  /** An older release has no retention. */
-  readonly retention?: KeepSums & { readonly overdueSec: number };
+  /** An older release has no retention, or does not say which file is overdue. */
+  readonly retention?: KeepSums & { readonly overdueSec: number; readonly overdueIno?: number };
   /** An older release does not scrub by itself. */
   readonly scrub?: ScrubFigures;
   /** An older release does not compare replicas. */
@@ -122,7 +122,7 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
     emptyDrives: healer.emptyAmong(drives.filter((drive) => !writable.has(drive))),
     slowDrives: drives.filter((drive) => table.segments.slow.has(drive)),
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes + parts.trash.excess.earlyBytes },
-    retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
+    retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec, overdueIno: parts.keep.defaults.overdueIno },
     problems: repairer.progress.problems.slice(0, problemsMax),
     mover: { ...parts.work.mover.figures, progress: parts.work.mover.progress },
     scrub: scrubber.figures,
