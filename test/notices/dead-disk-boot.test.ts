@@ -184,3 +184,26 @@ test.skipIf(isSkipped)("a start with another home leaves no wrong note for the n
     await expect(boot()).rejects.toThrow("nothing shows that the others have the last writes");
   });
 });
+
+test.skipIf(isSkipped)("a drive that comes back does not stand in for its successor", { timeout: 600_000 }, async () => {
+  await using mail = await MailServer.listen();
+  await withServer(2, mail, async (cluster, node, boot) => {
+    const [last = "", early = ""] = node.data;
+    const [note = ""] = globSync(`${cluster.base}/.cfs/*/journal-1.json`);
+    const { path } = await cluster.mount();
+    const hasLoneDrive = (): boolean => {
+      writeFileSync(`${path}/file`, content, { flush: true });
+      return !readFileSync(note, "utf8").includes("null");
+    };
+    unplug(early);
+    await expect.poll(hasLoneDrive, patiently).toBe(true);
+    mkdirSync(`${cluster.base}/successor`);
+    await cluster.cfsMust(["admin", "drive", "add", `${cluster.base}/successor`, "--server", node.address]);
+    await expect.poll(hasLoneDrive, patiently).toBe(false);
+    await node.end("SIGKILL");
+
+    plug(early);
+    unplug(last);
+    await expect(boot()).rejects.toThrow("nothing shows that the others have the last writes");
+  });
+});

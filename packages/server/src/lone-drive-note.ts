@@ -1,6 +1,7 @@
 /**
  * `~/.cfs/CLUSTER/journal-NUMBER.json`: whether one drive alone has the last writes of the journal,
- * as { "loneDriveId": 32 hex or null }. The other drives cannot know it, because they were away.
+ * as { "loneDriveId": 32 hex or null, "driveIds": those in service then }. The other drives cannot
+ * know it, because they were away.
  *
  * The note counts only while the drives name its home in their registry. So a start by another
  * user, or with another HOME, finds it too.
@@ -19,18 +20,27 @@ import type { NodeOptions } from "./node-parts.ts";
 const noteOf = (home: string, { clusterId, node }: OpenDrives): string => join(home, ".cfs", clusterId, `journal-${node}.json`);
 const pathsOf = ({ list }: OpenDrives): string[] => list.map(({ path }) => path);
 
-function loneDriveIn(note: string): unknown {
+interface Note {
+  readonly loneDriveId: string | null;
+  readonly driveIds: readonly unknown[];
+}
+
+function readNote(path: string): Note | null {
   try {
-    return (JSON.parse(readFileSync(note, "utf8")) as { loneDriveId?: unknown }).loneDriveId;
+    const { loneDriveId, driveIds } = JSON.parse(readFileSync(path, "utf8")) as Readonly<Record<string, unknown>>;
+    return (loneDriveId === null || typeof loneDriveId === "string") && Array.isArray(driveIds) ? { loneDriveId, driveIds } : null;
   } catch {
-    return undefined;
+    return null;
   }
 }
 
-/** Undefined without a whole note that counts. */
-export async function notedLoneDrive(drives: OpenDrives): Promise<unknown> {
-  const home = (await readRegistry(pathsOf(drives), drives.nodeId))?.noteHome;
-  return home === undefined ? undefined : loneDriveIn(noteOf(home, drives));
+/** The lone drive, or null for none. Undefined without a note that is true of these drives. */
+export async function notedLoneDrive(drives: OpenDrives): Promise<string | null | undefined> {
+  const registry = await readRegistry(pathsOf(drives), drives.nodeId);
+  const note = registry?.noteHome === undefined ? null : readNote(noteOf(registry.noteHome, drives));
+  if (note?.loneDriveId !== null) return note?.loneDriveId;
+  // A drive that was away does not miss its successor, which has the second copy.
+  return note.driveIds.every((id) => registry?.drives.some(({ driveId }) => driveId === id)) ? null : undefined;
 }
 
 function syncFolder(path: string): void {
@@ -110,13 +120,14 @@ export async function loneCopyNoter(
   }
   const note = noteOf(home, drives);
   return (loneDriveId) => {
-    if (loneDriveIn(note) === loneDriveId) return;
+    const [before, driveIds] = [readNote(note), drives.list.map(({ driveId }) => driveId)];
+    if (before?.loneDriveId === loneDriveId && (loneDriveId !== null || driveIds.every((id) => before.driveIds.includes(id)))) return;
     const refusal = tryRemove(note);
     // While several drives have the writes, an old note can only hold up a boot.
     if (refusal !== null && loneDriveId !== null) throw refusal;
     try {
       mkdirSync(dirname(note), { recursive: true, mode: 0o700 });
-      writeFileSync(note, `${JSON.stringify({ loneDriveId })}\n`, { mode: 0o600, flush: true, flag: "wx" });
+      writeFileSync(note, `${JSON.stringify({ loneDriveId, driveIds })}\n`, { mode: 0o600, flush: true, flag: "wx" });
       syncFolder(dirname(note));
     } catch (reason) {
       logger.error("the drives with the last writes were not noted", { path: note, reason: CfsError.from(reason).text });
