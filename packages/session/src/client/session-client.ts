@@ -10,7 +10,7 @@
  * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
 import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
-import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
+import type { ClientId, FileLock, GrantedLease, InodeNumber, LeaseKey, ReleaseDetails } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
 import type { FrontReport } from "../format/front-report-format.ts";
 import { FixedLanes } from "./earlier/fixed-lanes.ts";
@@ -445,6 +445,10 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details: ReleaseDetails = { kept: [], isAhead: false }): void {
     this.#stream.inOrder()?.release(lease, openFiles, details);
+  }
+
+  isReleasing(key: LeaseKey): boolean {
+    return this.#lanes?.of(key)?.releases.mayPass(key) === false;
   }
 
   closed(ino: InodeNumber): void {

@@ -1,5 +1,5 @@
 /** Who gets which lease, and who is asked to give way. */
-import { inodeNumber } from "@cfs/core";
+import { firstNameKey, inodeNumber } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, LeaseKey, LeaseMode, Recall } from "@cfs/core";
 import { expect, test } from "vitest";
 import { LeaseTable } from "./lease-table.ts";
@@ -218,4 +218,20 @@ test("a tenant shares no directory with a session that would not wait for its na
   bed.ask(ada, file(7), "shared");
   expect(bed.ask(bob, file(7), "shared")).toEqual([]);
   expect(bed.recalls()).toMatchObject([{ session: ada, mode: "none" }]);
+});
+
+test("a path check joins a shared directory for as long as a change in it is on its way", () => {
+  const [bed, name] = [new Bed(), firstNameKey + slot];
+  const check = (nowMs: number): LeaseMode => {
+    bed.table.nowMs = () => nowMs;
+    bed.table.request(bob, { key: file(7), mode: "read", mayShare: true }, () => undefined);
+    return bed.table.held(bob, file(7));
+  };
+  bed.ask(ada, file(7), "shared");
+  bed.ask(ada, name, "write");
+  bed.table.noteName(ada, inodeNumber(7, slot), true);
+  expect([check(5_000), bed.recalls()]).toEqual(["shared", []]);
+  bed.release(bob, file(7));
+  bed.release(ada, name);
+  expect([check(6_000), bed.recalls()]).toMatchObject(["none", [{ session: ada, key: file(7) }]]);
 });

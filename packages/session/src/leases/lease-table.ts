@@ -114,18 +114,17 @@ export class LeaseTable {
     const { session, key, mode } = wanted;
     if (slot.leases.get(session, key)?.mode === "shared") return true;
     if (slot.leases.covering(session, key, mode) !== null || isFree(slot, wanted) || !this.sharesWork(session)) return false;
-    return this.#directories.meet(
-      key,
-      { session, isChange: mode === "write", isWritten: this.isWrittenByOther(session, key as InodeNumber) },
-      this.nowMs(),
-    );
+    // If a shared lease counted as a change, readers would keep each other sharing for ever.
+    const isWritten = slot.leases.inTheWay(session, key, "read").some((other) => slot.leases.covering(other, key, "write") !== null);
+    const isPending = slot.leases.hasWrittenNames;
+    return this.#directories.meet(key, { session, isChange: mode === "write", isWritten, isPending }, this.nowMs());
   }
 
   /** The session has asked for a name of a directory that it shares. */
   noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): void {
     const leases = this.#slots.get(slotOfKey(directory))?.leases;
     if (leases?.get(session, directory)?.mode !== "shared") return;
-    const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1 };
+    const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1, isPending: leases.hasWrittenNames };
     if (this.#directories.goesOn(directory, asker, this.nowMs())) return;
     for (const recall of leases.recalls(session, directory, "none", true)) this.onRecall(session, recall);
   }

@@ -6,7 +6,7 @@
  * The leases of one session are independent: the strongest that covers an inode counts.
  * A shared lease also conflicts with one to read, and with both other modes of its own session.
  */
-import { assert, isSlotKey, leaseStrength, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
+import { assert, isNameKey, isSlotKey, leaseStrength, modeAllows, modeLeft, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, Lease, LeaseKey, LeaseMode, Recall } from "@cfs/core";
 import type { Reaches } from "./reach.ts";
 
@@ -24,6 +24,8 @@ interface Holder {
   /** How many of them are to write, and how many are shared. */
   writeCount: number;
   sharedCount: number;
+  /** How many of those to write are on names. */
+  nameCount: number;
   /** No lease has a stronger `askedMode`. So a wait for the slot need not look at each again. */
   askedMode: LeaseMode;
 }
@@ -35,6 +37,7 @@ export class SlotLeases {
   /** Who has a lease on exactly this key. A grant must not look at each mount of the slot. */
   readonly #byKey: Map<LeaseKey, ClientId | Set<ClientId>> = new Map();
   #sharedCount = 0;
+  #nameCount = 0;
 
   constructor(slot: number, reaches: Reaches) {
     this.#slot = slot;
@@ -47,6 +50,11 @@ export class SlotLeases {
 
   get hasShared(): boolean {
     return this.#sharedCount > 0;
+  }
+
+  /** A session has a lease to write a name. */
+  get hasWrittenNames(): boolean {
+    return this.#nameCount > 0;
   }
 
   /** The sessions with a lease on exactly this key. */
@@ -140,9 +148,20 @@ export class SlotLeases {
 
   /** Takes the place of the lease on the same key, which counts as not recalled from then on. */
   set(session: ClientId, lease: GrantedLease): void {
-    const holder: Holder = this.#holders.get(session) ?? { leases: new Map(), writeCount: 0, sharedCount: 0, askedMode: "none" };
+    const holder: Holder = this.#holders.get(session) ?? {
+      leases: new Map(),
+      writeCount: 0,
+      sharedCount: 0,
+      nameCount: 0,
+      askedMode: "none",
+    };
     const before = holder.leases.get(lease.key);
-    holder.writeCount += Number(lease.mode === "write") - Number(before?.lease.mode === "write");
+    const moreWritten = Number(lease.mode === "write") - Number(before?.lease.mode === "write");
+    holder.writeCount += moreWritten;
+    if (isNameKey(lease.key)) {
+      holder.nameCount += moreWritten;
+      this.#nameCount += moreWritten;
+    }
     const moreShared = Number(lease.mode === "shared") - Number(before?.lease.mode === "shared");
     holder.sharedCount += moreShared;
     this.#sharedCount += moreShared;
@@ -159,6 +178,7 @@ export class SlotLeases {
     const holder = this.#holders.get(session);
     for (const key of holder?.leases.keys() ?? []) this.#unlist(session, key);
     this.#sharedCount -= holder?.sharedCount ?? 0;
+    this.#nameCount -= holder?.nameCount ?? 0;
     this.#holders.delete(session);
   }
 

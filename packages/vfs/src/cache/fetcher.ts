@@ -39,10 +39,7 @@ export interface FetcherParts {
   readonly remote: Remote;
   readonly state: PartialState;
   readonly durability: Durability;
-  readonly leases: Pick<
-    Leases,
-    "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "fetches" | "isSharedSince" | "numberOf" | "endTurn"
-  >;
+  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "fetches" | "isSharedSince" | "numberOf" | "endTurn">;
 }
 
 export class Fetcher {
@@ -200,8 +197,7 @@ export class Fetcher {
     const ino = inodeOfRecord(missing);
     if (!forChange && this.#leases.isHeld(ino))
       return (missing.kind === "inode" ? this.#isUnchanged(ino, "seq") : this.#keepsChanges(ino)) ? "held" : "read";
-    // The release of a contested lease may still wait behind commands.
-    const isAhead = !this.#leases.isContested(ino) && this.#state.inUse(ino)?.length === 0;
+    const isAhead = this.#remote.isReleasing?.(ino) !== true && this.#state.inUse(ino)?.length === 0;
     if (forChange) return isAhead ? "writeAhead" : "write";
     return isAhead ? "readAhead" : "read";
   }
@@ -256,8 +252,7 @@ export class Fetcher {
     assert(this.#remote.fetchName !== undefined, "only a remote that knows names shares a directory");
     const [{ parent, name }, key, state] = [missing, inodeOfRecord(missing), this.#state];
     assert(state.shares !== null, "only a mount that has asked for it shares a directory");
-    // The release of a contested name may still wait behind commands.
-    const isAhead = !state.isInUse(key) && !this.#leases.isContested(key);
+    const isAhead = !state.isInUse(key) && this.#remote.isReleasing?.(key) !== true;
     const question = isAhead ? this.#askSettled() : this.ask();
     const mode = forChange ? "write" : "read";
     const wish = { ...state.shares.nextWish(parent), lease: isAhead ? (`${mode}Ahead` as const) : mode } as const;

@@ -35,7 +35,7 @@ const attemptsBeforeTurn = 100;
 /** So often a lease that came with a record may be gone again before the step ran. */
 const attemptsBeforePin = 8;
 
-type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "isRecalled" | "isShared" | "isWriter">;
+type AttemptsLeases = Pick<Leases, "acquire" | "run" | "done" | "whenGivenBack" | "isShared" | "isWriter">;
 
 export class Attempts {
   readonly #fetch: (missing: Needed, forChange: boolean) => Promise<void>;
@@ -118,7 +118,12 @@ export class Attempts {
       if (lack.isLong) this.#leases.done(operation);
       return this.#wakeable(lack.until());
     }
-    if (lack.mode !== null && !this.#comesAlong(lack, operation, attempt)) return this.#leases.acquire(operation, lack);
+    if (lack.mode !== null) {
+      if (!this.#comesAlong(lack, operation, attempt)) return this.#leases.acquire(operation, lack);
+      // A request for the lease alone would wait behind all commands. The fetch can pass them.
+      const given = this.#leases.whenGivenBack(lack.ino);
+      if (given !== null) return given;
+    }
     const missing = this.#neededOf(lack);
     if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
     // Its lease may be gone by now, and a fetch would wait for it out of order.
@@ -150,7 +155,7 @@ export class Attempts {
    */
   #comesAlong({ record, mode, ino }: RecordMiss, { pinned }: Operation, attempt: number): boolean {
     const isFetched = !isSlotKey(ino) && (mode === "read" || record.kind !== "xattr");
-    return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
+    return isFetched && pinned.size === 0 && attempt < attemptsBeforePin;
   }
 
   /**

@@ -141,6 +141,11 @@ export class Leases {
     return !this.#recalls.isEmpty && this.#recalls.inTheWay(ino, null).length > 0;
   }
 
+  /** Null unless a lease on the inode is being given back. */
+  whenGivenBack(ino: InodeNumber): Promise<void> | null {
+    return this.#recalls.inTheWay(ino, null)[0]?.given.promise ?? null;
+  }
+
   /**
    * Runs a step of a request for which the kernel may hold pages locked. To forget the file it
    * waits for these pages, so such a request goes on while the lease is being given back; what it

@@ -10,6 +10,7 @@ import type {
   FileLock,
   GrantedLease,
   InodeNumber,
+  LeaseKey,
   Lease,
   LoadReport,
   Name,
@@ -230,6 +231,8 @@ export interface Remote extends Partial<QuotaRemote> {
    * say otherwise. The files are open here, and no lease covers them any more.
    */
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details?: ReleaseDetails): void;
+  /** A release of the key or its slot waits behind commands. A request must not pass it. */
+  isReleasing?(key: LeaseKey): boolean;
   /** The last handle of a file that was named in a release is closed. */
   closed(ino: InodeNumber): void;
   /**

@@ -139,6 +139,33 @@ export async function deepTree(bed: WaitBed): Steps<"read" | "removeRead" | "rem
 }
 
 /**
+ * Each mount stores files in directories of its own. A second one reads them in a scattered order,
+ * and a third one deletes them so.
+ */
+export async function ingest(bed: WaitBed, count = 1_200, directoryFiles = 200): Steps<"store" | "read" | "unlink"> {
+  const top = await prepare(bed);
+  const directoryOf = (rank: number, at: number): string => `${top}/${rank}.${Math.floor(at / directoryFiles)}`;
+  const store = await onAll(bed, 0, async (kernel, rank, counted) => {
+    for (let at = 0; at < count; at++) {
+      if (at % directoryFiles === 0) await counted(kernel, () => kernel.mkdir(directoryOf(rank, at)), 0);
+      await counted(kernel, () => kernel.writeFile(`${directoryOf(rank, at)}/${at}`, contentOf(at, mediumBytes)));
+      await kernel.caches.link.pass(1_000);
+    }
+    await kernel.syncAll();
+  });
+  const sweep = (shift: number, call: (kernel: SimKernel, path: string, at: number) => Promise<void>): Promise<Waits> =>
+    onAll(bed, shift, (kernel, rank, counted) =>
+      repeat(count, async (step) => {
+        const at = (step * 7_919) % count;
+        await counted(kernel, () => call(kernel, `${directoryOf(rank, at)}/${at}`, at));
+        await kernel.caches.link.pass(500);
+      }),
+    );
+  const read = await sweep(1, async (kernel, path, at) => check(await kernel.readFile(path), at, mediumBytes));
+  return { store, read, unlink: await sweep(2, (kernel, path) => kernel.unlink(path)) };
+}
+
+/**
  * P1, P2: write aside and rename into one of 16 directories; then link from there. A mount answers
  * before it sends, so the wait for its backlog at the end counts too.
  */

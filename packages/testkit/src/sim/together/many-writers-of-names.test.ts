@@ -58,3 +58,25 @@ test.each([4, 16])("%i mounts that have met wait for nothing but their lookups",
   expect((await bed.run(() => first.stat("a/b/c"))).nlink).toBe(2 + 40 * mountCount);
   expect(await bed.run(() => first.list("a/b/c"))).toHaveLength(125 * mountCount);
 });
+
+test("a rare mkdir in a common parent makes no mount wait for a backlog", async () => {
+  const bed = await WaitBed.open({ mountCount: 3 });
+  for (const path of ["a", "a/b", "a/b/c"]) await bed.run(() => bed.kernel(0).mkdir(path));
+  /** Each mount fills a directory in 4 s, and one of them begins the next one each 1.3 s. */
+  const fill = (round: number): Promise<Waits> =>
+    bed.measure((counted) =>
+      Promise.all(
+        bed.kernels.map(async (kernel, rank) => {
+          for (let at = 0; at < 90; at++) {
+            const isBegun = round === 0 || at >= 30 * rank;
+            const directory = `a/b/c/${rank}.${isBegun ? round : round - 1}`;
+            if (at === (round === 0 ? 0 : 30 * rank)) await counted(kernel, () => kernel.mkdir(directory));
+            await counted(kernel, () => kernel.writeFile(`${directory}/${round}.${at}`, Buffer.alloc(5_000)));
+            await kernel.caches.link.pass(44_000);
+          }
+        }),
+      ),
+    );
+  await fill(0);
+  for (const round of [1, 2]) expect((await fill(round)).paths.filter(([path]) => path.includes("Raft"))).toEqual([]);
+});

@@ -7,6 +7,7 @@ import {
   deepTree,
   freshTree,
   handOver,
+  ingest,
   randomNames,
   sharedDirectory,
   sharedFile,
@@ -15,7 +16,7 @@ import {
 import { WaitBed } from "./wait-bed.ts";
 import type { Waits } from "./wait-bed.ts";
 
-const kinds = { sharedFile, sharedDirectory, randomNames, handOver, freshTree, deepTree, acrossShards, syncedWrites, checkpoint };
+const kinds = { sharedFile, sharedDirectory, randomNames, handOver, freshTree, deepTree, ingest, acrossShards, syncedWrites, checkpoint };
 const columns = ["roundTrips", "recalls", "releases", "commits", "timers", "simulatedMs", "requests", "writtenBytes"] as const;
 const usage = `pnpm sim:waits [KIND…] [--mounts 4] [--servers 3] [--count CALLS] [--paths]\nkinds: ${Object.keys(kinds).join(" ")}`;
 
