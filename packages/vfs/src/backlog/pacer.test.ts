@@ -8,7 +8,7 @@ import { SendWindow } from "./send-window.ts";
 const fileBytes = 100_000;
 
 /** The servers take 200 files in a second, commit each 100 ms, and stand still in `stallMs`. */
-async function store(stallMs: readonly [number, number], threadCount = 1) {
+async function store(stallMs: readonly [number, number], threadCount = 1, timedFromMs = 5_000) {
   const clock = new ManualClock();
   const pacer = new Pacer(clock);
   const durability = new Durability({ memoryBytesMax: 64 << 20, window: new SendWindow(clock), pacer });
@@ -19,7 +19,7 @@ async function store(stallMs: readonly [number, number], threadCount = 1) {
     durability.submit(fileBytes, fileBytes, false, "payload");
     if (!durability.isFree && durability.hasRoom) await pacer.whenPaid();
     while (!durability.hasRoom) await durability.whenRoom();
-    if (atMs > 5_000) found.longestMs = Math.max(found.longestMs, clock.monotonicMs() - beginMs - atMs);
+    if (atMs > timedFromMs) found.longestMs = Math.max(found.longestMs, clock.monotonicMs() - beginMs - atMs);
     isBusy[thread] = false;
   };
   const calls: Promise<void>[] = [];
@@ -45,6 +45,10 @@ test("each call waits a little, the servers always have work, and the backlog st
 test("no call waits for a stall of 800 ms", async () => {
   const { longestMs, idleCommits } = await store([8_000, 8_800]);
   expect([longestMs < 50, idleCommits]).toEqual([true, 0]);
+});
+
+test("nor for a first commit that comes so late", async () => {
+  expect((await store([0, 800], 1, 0)).longestMs).toBeLessThan(300);
 });
 
 test("many threads build no larger backlog than one", async () => {

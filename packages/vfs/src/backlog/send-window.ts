@@ -7,6 +7,7 @@
  *
  * When the servers are the limit, the window is their rate. Each command then gets a delay that
  * grows with the backlog, as in ZFS and RocksDB. It equals that rate at three quarters.
+ * Otherwise the window is only a lower bound of their rate, and the delays begin when it is full.
  */
 import type { Clock } from "@cfs/core";
 
@@ -37,9 +38,7 @@ const chainCommits = 3;
 const calmShare = 1 / 2;
 /** A command is delayed at most so many times as long as the servers need for it. */
 const slowdownMax = 4;
-/**
- * A window that has just shrunk is over-full. Delays drain it, and no single call waits for that.
- */
+/** Delays drain an over-full window, so no single call waits for a shrunk one, or a late commit. */
 const overfillMax = 2;
 
 export class SendWindow {
@@ -63,13 +62,13 @@ export class SendWindow {
 
   /** Beyond this, calls wait for progress. */
   get amountMax(): number {
-    return this.#isTight ? overfillMax * this.amount : this.amount;
+    return overfillMax * this.amount;
   }
 
   /** For a command of this amount. `aheadAmount` includes it. */
   delayMs(amount: number, aheadAmount: number): number {
-    const share = aheadAmount / this.amount;
-    if (!this.#isTight || share <= calmShare) return 0;
+    const share = aheadAmount / (this.#isTight ? this.amount : this.amountMax);
+    if (share <= calmShare) return 0;
     const slowdown = share >= 1 ? slowdownMax : Math.min(slowdownMax, (share - calmShare) / (1 - share));
     return (slowdown * this.#commits * this.#shape.backlogMs * amount) / this.amount;
   }
