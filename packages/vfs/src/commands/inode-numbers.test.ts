@@ -132,3 +132,36 @@ test("a longer burst waits no more, shares its shards evenly, and takes new ones
   const later = await burst(numbers, 8);
   expect([later.waitCount, later.shards.filter((shard) => shares.has(shard))]).toEqual([0, []]);
 });
+
+test("a mount that fills one shard after the other waits only for the first of them", async () => {
+  const [counts, coming] = [new Map<number, number>(), [] as { readonly dueAt: number; readonly give: () => void }[]];
+  let at = 0;
+  // As a server, it grants 256 numbers first. Each answer takes as long as 200 files.
+  const takeGrant = (shard: number): Promise<{ begin: number; end: number }> => {
+    const begin = counts.get(shard) ?? 1;
+    const end = begin + (begin === 1 ? 256 : 2_048);
+    counts.set(shard, end);
+    return new Promise((resolve) => coming.push({ dueAt: at + 200, give: () => resolve({ begin, end }) }));
+  };
+  const remote = { takeGrant, placement: { shardCount: 64, isScattered: false } } as unknown as Remote;
+  const numbers = new InodeNumbers({ remote, logger: silentLogger, leases: { allows: () => true } });
+  numbers.addSlots(Array.from({ length: 64 }, (_, shard) => fresh(64 + shard)));
+  const [waitsAt, shards] = [[] as number[], new Set<number>()];
+  for (let parent = inodeNumber(5, 77); at < 10_000;) {
+    while ((coming[0]?.dueAt ?? Infinity) <= at) coming.shift()?.give();
+    await Promise.resolve();
+    try {
+      const ino = numbers.peek({ ...place(at % 700 === 0 ? "directory" : "file", parent), above: () => inodeNumber(4, 77) });
+      numbers.take(ino);
+      shards.add(shardOf(ino, 64));
+      if (at++ % 700 === 0) parent = ino;
+    } catch (reason) {
+      if (!(reason instanceof Miss) || reason.lack.record !== null) throw reason;
+      waitsAt.push(at);
+      const granted = reason.lack.until();
+      for (const { give } of coming.splice(0)) give();
+      await granted;
+    }
+  }
+  expect([shards.size, waitsAt]).toEqual([5, [0, 256, 2_100]]);
+});

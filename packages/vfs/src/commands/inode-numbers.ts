@@ -11,6 +11,9 @@
  * directory that is spread goes to the shard of its name. The others follow in a round over all
  * shards, whose ranges are asked for ahead. A program that is faster than these answers uses the
  * earlier shards of the round again, once they are many enough to share its load.
+ *
+ * A grant waits behind the backlog of the servers, and a first range lasts only a moment. So a
+ * mount that fills one shard after the other asks ahead for a whole share.
  */
 import { inodeNumber, shardKeyOf } from "@cfs/core";
 import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
@@ -19,7 +22,7 @@ import type { FileKind } from "@cfs/namespace";
 import type { Leases } from "../leases/leases.ts";
 import { mustWait } from "../ports/miss.ts";
 import type { Remote } from "../ports/remote.ts";
-import { ShardFills } from "./shard-fills.ts";
+import { ShardFills, shareRecords } from "./shard-fills.ts";
 
 interface Range {
   next: number;
@@ -118,13 +121,16 @@ export class InodeNumbers {
   }
 
   #nextOfRound(first: () => number): number {
-    const { shardCount } = this.#remote.placement;
-    const last = this.#round?.shard;
-    const due = last === undefined ? first() : shardAfter(last, shardCount);
-    const next = due === 0 && shardCount >= manyShardsMin ? shardAfter(due, shardCount) : due;
+    const next = this.#dueShard(first);
     const standIn = this.#standInFor(next);
     if (standIn === null) this.#peekedShard = next;
     return standIn ?? next;
+  }
+
+  #dueShard(first: () => number): number {
+    const { shardCount } = this.#remote.placement;
+    const due = this.#round === null ? first() : shardAfter(this.#round.shard, shardCount);
+    return due === 0 && shardCount >= manyShardsMin ? shardAfter(due, shardCount) : due;
   }
 
   /** An earlier shard of the round, while the numbers of the next one are on their way. */
@@ -187,7 +193,10 @@ export class InodeNumbers {
     numbers.left--;
     if (range.next === range.end) numbers.ranges.shift();
     if (numbers.left * 2 < numbers.lastRangeCount) this.#askAhead(shard);
-    if (this.#peekedFull !== null && shard !== this.#peekedFull) this.fills.noteLeft(this.#peekedFull);
+    if (this.#peekedFull !== null && shard !== this.#peekedFull) {
+      this.fills.noteLeft(this.#peekedFull);
+      this.#askForShare(shard);
+    } else if (this.#round !== null && this.fills.isHalfFull(shard)) this.#askForShare(this.#dueShard(() => shard));
     this.fills.noteInode(shard);
     if (this.#peekedShard !== null) this.#advanceRound(this.#peekedShard);
   }
@@ -204,6 +213,10 @@ export class InodeNumbers {
       next = shardAfter(next, this.#remote.placement.shardCount);
       if (this.#of(next).left === 0) this.#askAhead(next);
     }
+  }
+
+  #askForShare(shard: number): void {
+    if (this.#of(shard).left < shareRecords / 2 && !this.#isDark(shard)) this.#askAhead(shard);
   }
 
   #askAhead(shard: number): void {

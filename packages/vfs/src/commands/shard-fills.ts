@@ -10,7 +10,7 @@ import { regionBytes } from "@cfs/namespace";
  * To make or remove such a directory takes four commits, for which all later changes wait. With a
  * smaller share, `rm -r` would lose more than a tenth of its speed.
  */
-const shareRecords = 2_048;
+export const shareRecords = 2_048;
 
 export class ShardFills {
   /** By shard, since a directory has last left it. */
@@ -30,6 +30,10 @@ export class ShardFills {
 
   isFull(shard: number): boolean {
     return (this.#counts.get(shard) ?? 0) >= shareRecords;
+  }
+
+  isHalfFull(shard: number): boolean {
+    return (this.#counts.get(shard) ?? 0) >= shareRecords / 2;
   }
 
   noteLeft(shard: number): void {
