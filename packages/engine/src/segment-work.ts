@@ -213,7 +213,7 @@ export class SegmentWork implements WorkView {
     this.thin = new ThinSegments({ ...rewriting, collector: this.collector, writtenBytes: () => figures.bytesWritten });
     const holed = (this.#holed = new HoledSegments({ ...rewriting, collector: this.collector }));
     this.defragmenter = new Defragmenter({ ...rewriting, holed, worker: () => workers().defragmenter }, options.defragmenter);
-    this.admission = new WriteAdmission({ ...parts, journal, collector: this.collector });
+    this.admission = new WriteAdmission({ ...parts, journal, queue, collector: this.collector });
     // Beside a dark shard, a shard may lack the newest settings.
     const bySettings = { ...rewriting, isTroubled: () => isTroubled() || !shards.team.isWhole };
     this.deduper = new Deduper({ ...bySettings, packer, figures, logger });

@@ -61,8 +61,8 @@ export class SessionSpace implements Space {
     return this.#capacity.refresh();
   }
 
-  pace(bytes: number): Promise<void> | null {
-    return this.#engine.admission.pace(bytes);
+  pace(bytes: number, isLogged: boolean): Promise<void> | null {
+    return this.#engine.admission.pace(bytes, isLogged);
   }
 
   awaitSpace(bytes: number): Promise<boolean> {

@@ -279,11 +279,11 @@ export class CommandQueue {
     // The plan of a chain has had that look, because its commands must not wait for each other.
     if (item.kind === "command" && item.payload === null)
       return this.#ahead.isActive ? null : confirmRemoval(this.#parts.shards, item.command, () => this.#proposals.allApplied());
-    if (item.kind === "group") return space.pace?.(item.group.bytes) ?? null;
-    if (item.kind === "packed") return space.pace?.(packedBytesOf(item.members)) ?? null;
+    if (item.kind === "group") return space.pace?.(item.group.bytes, !item.group.skipsLog) ?? null;
+    if (item.kind === "packed") return space.pace?.(packedBytesOf(item.members), false) ?? null;
     if (item.kind !== "command" || item.payload === null || item.command.type !== "write") return null;
     const writes = [item.command];
-    return space.pace?.(item.payload.length)?.then(() => this.#space.whenTaken(writes) ?? undefined) ?? this.#space.whenTaken(writes);
+    return space.pace?.(item.payload.length, true)?.then(() => this.#space.whenTaken(writes) ?? undefined) ?? this.#space.whenTaken(writes);
   }
 
   /** After a refusal the mount connects again, and each member gets its own answer. */

@@ -157,8 +157,8 @@ export interface Space {
   refresh(): Promise<void>;
   /** User data is being written. */
   spend(bytes: number): void;
-  /** Null, or a delay for a write while garbage comes faster than it is freed. */
-  pace?(bytes: number): Promise<void> | null;
+  /** Null, or a delay for a write while the collector is behind, or the packer of the log. */
+  pace?(bytes: number, isLogged: boolean): Promise<void> | null;
   /** Waits a moment for so much free space. False if it is not there, and will not come. */
   awaitSpace?(bytes: number): Promise<boolean>;
   /** True if so much fits into the part of the reserve that is lent. False after a moment. */

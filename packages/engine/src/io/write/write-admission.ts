@@ -1,6 +1,9 @@
 /**
  * Makes writers wait for garbage instead of failing: they slow down while the collector is behind,
  * and get ENOSPC only when no node has anything left to free (docs/adr/0096-garbage.md).
+ *
+ * Writes into the journal also slow down while the packer is behind. Otherwise they would fill the
+ * journal at full speed, and then all calls would wait until its oldest files are free.
  */
 import { isDefect, pause } from "@cfs/core";
 import type { Clock, WaitingWork } from "@cfs/core";
@@ -14,6 +17,8 @@ export interface WriteAdmissionParts {
   readonly capacity: Pick<Capacity, "availableBytes" | "lendableBytes" | "report" | "refresh">;
   readonly collector: { readonly isBehind: boolean; hurry(): void; comingBytes(): Promise<number> };
   readonly journal: { pace(): Promise<void> | null };
+  /** What waits for the packer. */
+  readonly queue: { readonly bytes: number };
   readonly clock: Clock;
 }
 
@@ -23,6 +28,10 @@ interface GarbageCalls {
 
 /** Writers may use the free space up in this time. So their rate falls to that of the collector. */
 const horizonMs = 4_000;
+/** Twice what the packer holds back on purpose, and half of what a journal takes. */
+const [debtBytesMin, debtBytesMax] = [2 ** 29, 2 ** 31];
+/** What writers may put into the journal when the debt lies halfway between them. */
+const halfwayBytesPerMs = 100_000;
 const bytesPerMsMin = 4 << 10;
 /** Shorter delays add up until they are worth a timer. */
 const [delayMsMin, delayMsMax] = [20, 1_000];
@@ -57,8 +66,8 @@ export class WriteAdmission {
   }
 
   /** Null, or what a write of this size has to wait for. */
-  pace(bytes: number): Promise<void> | null {
-    const [measured, delay] = [this.#whenMeasured(bytes), this.#parts.journal.pace() ?? this.#delayOf(bytes)];
+  pace(bytes: number, isLogged = false): Promise<void> | null {
+    const [measured, delay] = [this.#whenMeasured(bytes), this.#parts.journal.pace() ?? this.#delayOf(bytes, isLogged)];
     return measured?.then(() => delay ?? undefined) ?? delay;
   }
 
@@ -75,12 +84,16 @@ export class WriteAdmission {
     });
   }
 
-  #delayOf(bytes: number): Promise<void> | null {
-    const { collector, capacity, clock } = this.#parts;
-    if (!collector.isBehind) return null;
+  #delayOf(bytes: number, isLogged: boolean): Promise<void> | null {
+    const { collector, capacity, queue, clock } = this.#parts;
+    const bytesPerMs = Math.min(
+      collector.isBehind ? capacity.availableBytes / horizonMs : Infinity,
+      isLogged ? loggedBytesPerMs(queue.bytes) : Infinity,
+    );
+    if (bytesPerMs === Infinity) return null;
     const nowMs = clock.monotonicMs();
     const beginMs = Math.max(nowMs, this.#paidUntilMs);
-    this.#paidUntilMs = Math.min(nowMs + delayMsMax, beginMs + bytes / Math.max(bytesPerMsMin, capacity.availableBytes / horizonMs));
+    this.#paidUntilMs = Math.min(nowMs + delayMsMax, beginMs + bytes / Math.max(bytesPerMsMin, bytesPerMs));
     if (beginMs - nowMs < delayMsMin) return null;
     this.delayedMs += this.#paidUntilMs - beginMs;
     return pause(clock, Math.ceil(beginMs - nowMs));
@@ -139,4 +152,10 @@ export class WriteAdmission {
       return team.isOver ? Infinity : 0;
     }
   }
+}
+
+/** How fast writers may add to so many bytes that wait for the packer: from infinity down to 0. */
+function loggedBytesPerMs(debtBytes: number): number {
+  if (debtBytes <= debtBytesMin) return Infinity;
+  return (halfwayBytesPerMs * Math.max(0, debtBytesMax - debtBytes)) / (debtBytes - debtBytesMin);
 }
