@@ -1,14 +1,15 @@
 /**
  * The mount's side of shared-directories.ts. It asks for a name as programs have used the last
  * ones, and gives back what it has stopped using: a name after a turn, and a directory after a
- * pause.
+ * pause. Path checks alone keep a directory for a second, and twice as long each time that it is
+ * soon shared again. So they need no server while other mounts keep changing it now and then.
  */
 import { isNameKey } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, Recall } from "@cfs/core";
 import { runAside } from "./aside.ts";
 import { pauseMs, Runs } from "./runs.ts";
 import { guesses } from "./switch.ts";
-import { turnMs } from "./turns.ts";
+import { contestedMs, turnMs } from "./turns.ts";
 
 export interface DirectorySharesParts {
   readonly clock: Clock;
@@ -34,6 +35,10 @@ const vainCountMax = 3;
 interface Share {
   /** Of the grant, or of the last change. */
   activeMs: number;
+  /** Of that, or of the last path check. */
+  usedMs: number;
+  /** Path checks keep it for so long after `activeMs`. */
+  readonly keptMs: number;
   changeCount: number;
   isCollected: boolean;
   writerLeft: number;
@@ -52,6 +57,8 @@ export class DirectoryShares {
   readonly #directories: Map<LeaseKey, Share> = new Map();
   readonly #names: Map<LeaseKey, HeldName> = new Map();
   readonly #inVain: Runs<{ count: number }> = new Runs(() => ({ count: 0 }));
+  /** A run goes on while the directory is shared. */
+  readonly #returns: Runs<{ count: number }> = new Runs(() => ({ count: 0 }), contestedMs);
   #cancelTick: (() => void) | null = null;
   #isClosed = false;
 
@@ -77,13 +84,31 @@ export class DirectoryShares {
 
   /** Before the leases count. */
   granted(leases: readonly GrantedLease[]): void {
-    const { clock, leases: held } = this.#parts;
     for (const { key, mode } of leases) {
-      if (mode === "shared" && !held.isShared(key))
-        this.#directories.set(key, { activeMs: clock.monotonicMs(), changeCount: 0, isCollected: false, writerLeft: 0, inlineLeft: 0 });
+      if (mode === "shared" && !this.#parts.leases.isShared(key)) this.#begin(key);
       else if (isNameKey(key)) this.#names.set(key, { isUsed: true, isChanged: false });
     }
     this.#schedule();
+  }
+
+  #begin(directory: LeaseKey): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const keptMs = Math.min(contestedMs, pauseMs * 2 ** this.#returns.note(directory, nowMs).count++);
+    this.#directories.set(directory, {
+      activeMs: nowMs,
+      usedMs: nowMs,
+      keptMs,
+      changeCount: 0,
+      isCollected: false,
+      writerLeft: 0,
+      inlineLeft: 0,
+    });
+  }
+
+  /** A call has checked the rights of a directory that this mount shares. */
+  passed(directory: InodeNumber): void {
+    const share = this.#directories.get(directory);
+    if (share !== undefined) share.usedMs = this.#parts.clock.monotonicMs();
   }
 
   used(nameKey: LeaseKey): void {
@@ -95,7 +120,7 @@ export class DirectoryShares {
     this.#names.set(nameKey, { isUsed: true, isChanged: true });
     const share = this.#directories.get(directory);
     if (share === undefined) return;
-    share.activeMs = this.#parts.clock.monotonicMs();
+    share.activeMs = share.usedMs = this.#parts.clock.monotonicMs();
     share.changeCount++;
     share.writerLeft = followingNames;
   }
@@ -137,9 +162,11 @@ export class DirectoryShares {
       else if (!name.isUsed && !isInUse(key)) unused.push(key);
       name.isUsed = false;
     }
-    for (const [key, { activeMs }] of this.#directories) {
+    const nowMs = clock.monotonicMs();
+    for (const [key, { activeMs, usedMs, keptMs }] of this.#directories) {
+      this.#returns.note(key, nowMs);
       if (!leases.isShared(key)) this.#directories.delete(key);
-      else if (clock.monotonicMs() - activeMs >= pauseMs && !isInUse(key)) leases.stopSharing(key);
+      else if (nowMs >= Math.min(activeMs + keptMs, usedMs + pauseMs) && !isInUse(key)) leases.stopSharing(key);
     }
     // Other mounts can then read the files without a recall, and this one keeps its caches.
     const files = unused.flatMap((key) => filesOf(key)).filter((ino) => !isInUse(ino));

@@ -37,12 +37,12 @@ test("readers that have met a writer share the directory from its next change on
 });
 
 test.each([
-  ["nobody changes the directory any more", { isWriter: false, isAlone: false, isPending: false }, 300, 64],
-  ["the last change is long ago", { isWriter: false, isAlone: false, isPending: false }, 2_000, 1],
-  ["one mount changes it alone", { isWriter: true, isAlone: true, isPending: false }, 300, 64],
+  ["nobody changes the directory any more", { isWriter: false, isAlone: false }, 300, 64],
+  ["the last change is long ago", { isWriter: false, isAlone: false }, 61_000, 1],
+  ["one mount changes it alone", { isWriter: true, isAlone: true }, 300, 64],
 ])("the sharing ends when %s", (_, asker, nowMs, nameCount) => {
   const directories = new SharedDirectories();
-  directories.goesOn(directory, { isWriter: true, isAlone: false, isPending: false }, 0);
+  directories.goesOn(directory, { isWriter: true, isAlone: false }, 0);
   const answers = Array.from({ length: 100 }, () => directories.goesOn(directory, asker, nowMs));
   expect(answers.indexOf(false) + 1).toBe(nameCount);
 });

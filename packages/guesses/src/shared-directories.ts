@@ -37,11 +37,6 @@ export interface Meeting {
   readonly isPending: boolean;
 }
 
-export interface NameRequest extends Pick<Meeting, "isPending"> {
-  readonly isWriter: boolean;
-  readonly isAlone: boolean;
-}
-
 export class SharedDirectories {
   readonly #runs: Runs<Run> = new Runs<Run>(
     () => ({ asker: null, meetingCount: 0, changedMs: -Infinity, isShared: false, needlessCount: 0 }),
@@ -50,8 +45,15 @@ export class SharedDirectories {
 
   /** A request for the directory has met another mount. True: it gets a shared lease. */
   meet(directory: LeaseKey, { session, isChange, isWritten, isPending }: Meeting, nowMs: number): boolean {
-    const run = this.#runOf(directory, isChange || isWritten, isPending, nowMs);
+    const isChanging = isChange || isWritten;
+    const run = isChanging ? this.#runs.note(directory, nowMs) : this.#runs.current(directory, nowMs);
     if (run === undefined || !guesses.areOn) return false;
+    if (!isPending && nowMs - run.changedMs > pauseMs) {
+      if (!isChanging) return false;
+      run.isShared = false;
+      if (run.meetingCount < meetingsMin) [run.asker, run.meetingCount] = [null, 0];
+    }
+    if (isChanging) run.changedMs = nowMs;
     if (run.asker !== session) run.meetingCount++;
     run.asker = session;
     run.isShared ||= isChange && run.meetingCount >= meetingsMin;
@@ -59,26 +61,13 @@ export class SharedDirectories {
   }
 
   /** A mount asks for a name of a shared directory. False: it should give the directory back. */
-  goesOn(directory: LeaseKey, { isWriter, isAlone, isPending }: NameRequest, nowMs: number): boolean {
-    const run = this.#runOf(directory, isWriter, isPending, nowMs);
+  goesOn(directory: LeaseKey, { isWriter, isAlone }: { readonly isWriter: boolean; readonly isAlone: boolean }, nowMs: number): boolean {
+    const run = isWriter ? this.#runs.note(directory, nowMs) : this.#runs.current(directory, nowMs);
     if (run === undefined) return false;
     // A new leader of the shard has not seen the meetings.
-    if (isWriter) [run.meetingCount, run.isShared] = [meetingsMin, true];
+    if (isWriter) [run.meetingCount, run.isShared, run.changedMs] = [meetingsMin, true, nowMs];
     run.needlessCount = isWriter && !isAlone ? 0 : run.needlessCount + 1;
     if (run.needlessCount >= needlessNamesMax) this.#runs.end(directory);
     return run.needlessCount < needlessNamesMax;
-  }
-
-  /** Undefined while nobody changes the directory. */
-  #runOf(directory: LeaseKey, isChange: boolean, isPending: boolean, nowMs: number): Run | undefined {
-    const run = isChange ? this.#runs.note(directory, nowMs) : this.#runs.current(directory, nowMs);
-    if (run === undefined) return undefined;
-    if (!isPending && nowMs - run.changedMs > pauseMs) {
-      if (!isChange) return undefined;
-      run.isShared = false;
-      if (run.meetingCount < meetingsMin) [run.asker, run.meetingCount] = [null, 0];
-    }
-    if (isChange) run.changedMs = nowMs;
-    return run;
   }
 }

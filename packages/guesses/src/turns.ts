@@ -11,7 +11,7 @@ export const turnMs = 50;
 /** A turn ends after so long without a use. */
 const idleMs = 4;
 /** A lease is contested for so long after another mount has taken it. */
-const contestedMs = 10_000;
+export const contestedMs = 10_000;
 
 /** A lease that has lasted two turns is not being passed back and forth. */
 export const steadyMs: number = 2 * turnMs;

@@ -124,7 +124,7 @@ export class LeaseTable {
   noteName(session: ClientId, directory: InodeNumber, isWriter: boolean): void {
     const leases = this.#slots.get(slotOfKey(directory))?.leases;
     if (leases?.get(session, directory)?.mode !== "shared") return;
-    const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1, isPending: leases.hasWrittenNames };
+    const asker = { isWriter, isAlone: leases.holderCountOf(directory) === 1 };
     if (this.#directories.goesOn(directory, asker, this.nowMs())) return;
     for (const recall of leases.recalls(session, directory, "none", true)) this.onRecall(session, recall);
   }

@@ -122,6 +122,7 @@ export class PartialState implements State {
     if (this.#leases.allows(ino, this.isChanging)) return this.#read(ino);
     if (!this.#leases.allowsShared(ino))
       this.#refuse({ kind: "inode", ino, withInline: false, mayShare: this.canShare() && this.shares?.mayShare(ino) === true });
+    this.shares?.passed(ino);
     const directory = this.#read(ino);
     // The count lacks the subdirectories of others. If it fell to 0, the directory would be gone.
     if (this.isChanging && directory?.nlink === 2) directory.nlink++;

@@ -79,4 +79,19 @@ test("a rare mkdir in a common parent makes no mount wait for a backlog", async 
     );
   await fill(0);
   for (const round of [1, 2]) expect((await fill(round)).paths.filter(([path]) => path.includes("Raft"))).toEqual([]);
+  const { paths } = await fill(3);
+  expect(
+    paths.filter(([path]) => path !== ""),
+    "only a mkdir asks, for its name",
+  ).toEqual([["own>dirent own<reply", 3]]);
+  const first = bed.kernel(0);
+  const checkPaths = (count: number): Promise<Waits> =>
+    bed.measure(async (counted) => {
+      for (let at = 0; at < count; at++) {
+        await Promise.all(bed.kernels.map((kernel, rank) => counted(kernel, () => kernel.stat(`a/b/c/${rank}.3`))));
+        await first.caches.link.pass(100_000);
+      }
+    });
+  await checkPaths(150);
+  expect((await checkPaths(10)).requests, "the kernels keep a quiet directory").toBe(0);
 });
