@@ -133,7 +133,7 @@ test("a longer burst waits no more, shares its shards evenly, and takes new ones
   expect([later.waitCount, later.shards.filter((shard) => shares.has(shard))]).toEqual([0, []]);
 });
 
-test("a mount that fills one shard after the other waits only for the first of them", async () => {
+test("a mount that fills one shard after the other waits only in the first of them", async () => {
   const [counts, coming] = [new Map<number, number>(), [] as { readonly dueAt: number; readonly give: () => void }[]];
   let at = 0;
   // As a server, it grants 256 numbers first. Each answer takes as long as 200 files.
@@ -163,5 +163,5 @@ test("a mount that fills one shard after the other waits only for the first of t
       await granted;
     }
   }
-  expect([shards.size, waitsAt]).toEqual([5, [0, 256, 2_100]]);
+  expect([shards.size, waitsAt]).toEqual([5, [0, 256]]);
 });

@@ -73,6 +73,8 @@ export class InodeNumbers {
   #peekedShard: number | null = null;
   /** The shard that has had its share, if the last `peek` has sent a directory away from one. */
   #peekedFull: number | null = null;
+  /** Where a full shard begins the round. It is chosen early, so that its numbers are here then. */
+  #firstAway: number | null = null;
   readonly fills: ShardFills = new ShardFills();
 
   constructor(parts: { readonly remote: Remote; readonly logger: Logger; readonly leases: Pick<Leases, "allows"> }) {
@@ -114,10 +116,12 @@ export class InodeNumbers {
     const directory = { ino: parent, parent: above() };
     if (isScattered || staysWithParent(name)) return shardOfNewDirectory(directory, name, placement);
     if (isSpread(directory, name)) return this.#nextOfRound(() => shardOfNewDirectory(directory, name, placement));
+    if (!this.fills.isHalfFull(home)) return home;
+    // The name tells the mounts of a job apart.
+    const first = (this.#firstAway ??= shardOfNewDirectory(directory, name, { shardCount, isScattered: true }));
     if (!this.fills.isFull(home)) return home;
     this.#peekedFull = home;
-    // The name tells the mounts of a job apart.
-    return this.#nextOfRound(() => shardOfNewDirectory(directory, name, { shardCount, isScattered: true }));
+    return this.#nextOfRound(() => first);
   }
 
   #nextOfRound(first: () => number): number {
@@ -196,7 +200,7 @@ export class InodeNumbers {
     if (this.#peekedFull !== null && shard !== this.#peekedFull) {
       this.fills.noteLeft(this.#peekedFull);
       this.#askForShare(shard);
-    } else if (this.#round !== null && this.fills.isHalfFull(shard)) this.#askForShare(this.#dueShard(() => shard));
+    } else if (this.fills.isHalfFull(shard)) this.#askForShare(this.#dueShard(() => this.#firstAway ?? shard));
     this.fills.noteInode(shard);
     if (this.#peekedShard !== null) this.#advanceRound(this.#peekedShard);
   }
