@@ -114,11 +114,10 @@ export class LeaseTable {
     const { session, key, mode } = wanted;
     if (slot.leases.get(session, key)?.mode === "shared") return true;
     if (slot.leases.covering(session, key, mode) !== null || isFree(slot, wanted) || !this.sharesWork(session)) return false;
-    return this.#directories.meet(
-      key,
-      { session, isChange: mode === "write", isWritten: this.isWrittenByOther(session, key as InodeNumber) },
-      this.nowMs(),
-    );
+    // If a shared lease counted as a change, readers would keep each other sharing for ever.
+    const isWritten = slot.leases.inTheWay(session, key, "read").some((other) => slot.leases.covering(other, key, "write") !== null);
+    const isPending = slot.leases.hasWrittenNames;
+    return this.#directories.meet(key, { session, isChange: mode === "write", isWritten, isPending }, this.nowMs());
   }
 
   /** The session has asked for a name of a directory that it shares. */
