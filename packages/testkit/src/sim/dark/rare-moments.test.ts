@@ -43,10 +43,12 @@ test("a new directory goes back with its recalled slot, which is on another node
   };
 
   holder.node.process.pause();
-  // An operation pins only after it has met a recall.
+  // An operation pins only after it has met a recall in several attempts.
   const first = await recall();
+  const vain = vi.spyOn(maker.vfs.leases, "whenGivenBack").mockResolvedValue();
   const making = Promise.resolve(maker.vfs.makeNode(parent, "new" as Name, { ...plainFile, kind: "directory", beside }, superuser));
   await site.pass(0.1);
+  vain.mockRestore();
   first.forget();
   await site.until("the maker has pinned the new number", () => maker.vfs.leases.isPinned(slot.key), 1);
   const { forget, taken } = await recall();
