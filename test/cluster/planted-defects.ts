@@ -13,10 +13,10 @@ const planted = [
   ["/repair/repairer.ts", "await rate.take(", waitWhile("slow repair")],
   ["/repair/healer.ts", "if (finder.hasLongCensus)", waitWhile("slow census")],
   ["/replication/src/inbox.ts", "replica.catchUp.incoming(item);", `if (message.type === "append" && ${isOn("deaf")}) return;`],
-  ["/pack/packer.ts", "const stored = await", waitWhile("hang")],
+  ["/pack/packer.ts", "const { segment, extents } = await", waitWhile("hang")],
   ["/core/src/work-watch.ts", "180_000", `(${isOn("hang")} ? 0.1 : 1) *`],
   ["/reclaim/dead-segments.ts", "const freed = await", `if (${isOn("reclaimer")}) null.free();`],
-  ["/pack/packer.ts", "const stored = await", `if (${isOn("packer")}) null.pack();`],
+  ["/pack/packer.ts", "const { segment, extents } = await", `if (${isOn("packer")}) null.pack();`],
   ["/admin/admin-service.ts", "({ drives: drives.members })", `(${isOn("call")} && null.list()) ||`],
 ] as const;
 
