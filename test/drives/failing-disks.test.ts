@@ -47,8 +47,10 @@ test.skipIf(whySkipped("failing disks") !== null)(
       await until("drive auto-drain", /n3d2\) of server 3 waits, because data is stored 4\+2, and .* unevenly/);
       await until("status --long", /n3d1\) of server 3 has left the cluster, and its failing disk is still in the machine/);
       expect(await admin("drive list --long")).toMatch(/ ok .*n3d2\n[^]*\(removed\).*SN-n3d1 +failing +35 °C/);
-      const { events } = JSON.parse(await admin("events --json")) as { events: ClusterEvent[] };
-      expect(events.find(({ kind, phase }) => kind === "drive-failing" && phase === "end")?.text).toContain("SN-n3d1");
+      const events = async (): Promise<ClusterEvent[]> => (JSON.parse(await admin("events --json")) as { events: ClusterEvent[] }).events;
+      const ended = async () => (await events()).find(({ kind, phase }) => kind === "drive-failing" && phase === "end")?.text ?? "";
+      // The status is computed for each call, and the events only once in a second.
+      await expect.poll(ended, patiently).toContain("SN-n3d1");
       await until("status", /may fail now +2 drives, or 1 server/);
       const reader = await cluster.mount("reader");
       expect(content.equals(await readFile(`${reader.path}/file`))).toBe(true);
