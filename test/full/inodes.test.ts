@@ -21,9 +21,11 @@ test.skipIf(whySkipped("drives without inodes") !== null)(
         }
       };
       await leaveInodes(0);
-      await expect.poll(() => availableBytes(mount), patiently).toBeLessThan(100 << 20);
+      // A write that the mount accepts before it has heard of all drives waits for space.
+      await expect.poll(() => availableBytes(mount), patiently).toBe(0);
       const { files, error } = await fill(mount.path, 0);
       expect(error).toBe("ENOSPC");
+      expect((await cluster.cfs(["admin", "status", "--server", cluster.address])).stdout).toContain("inodes are lacking: df -i");
       await leaveInodes(10_000);
       await expect.poll(() => availableBytes(mount), patiently).toBeGreaterThan(200 << 20);
       await writeSynced(`${mount.path}/later`, contentOf(1, fileBytes));

@@ -172,7 +172,8 @@ function criticalOf(facts: HealthFacts): Reason[] {
     const [left, wanted] = [`${Math.floor(freeBytes / (1 << 20))} MiB`, `${Math.ceil(reserveBytes / (1 << 20))} MiB`];
     const disk = diskSuffix(facts.drives.find((one) => one.driveId === driveId)?.disks);
     const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
-    found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
+    const advice = "remove files of other programs, or delete files on the mount; if df shows more space, inodes are lacking: df -i";
+    found.push(reason("reserve-used", text, { subject: path, advice }));
   }
   found.push(...ofLines("repair-failed", facts.repairProblems, "more pieces of file data could not be repaired"));
   for (const { node, text, ...next } of differenceTexts(facts.differingReplicas ?? []))
