@@ -144,12 +144,12 @@ export class Invalidator {
   }
 
   /**
-   * Raises the size when no write of the file is under way. To expire a name, the kernel takes the
-   * lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does not.
+   * Waits until no write of the file is under way, and sends `next` right then. To expire a name,
+   * the kernel takes the lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does not.
    */
-  async raiseBetweenWrites(ino: InodeNumber, sizeBytes: number): Promise<void> {
-    const barrier = encodeNotice({ kind: "entry", parent: ino, name: "-" as Name }, this.canExpireNames);
-    if (!this.#isClosed) await this.#device.notify(Buffer.concat([barrier, encodeSize(ino, sizeBytes)]), "apart");
+  async passWrites(ino: InodeNumber, ...next: readonly Notice[]): Promise<void> {
+    const notices: Notice[] = [{ kind: "entry", parent: ino, name: "-" as Name }, ...next];
+    if (!this.#isClosed) await this.#device.notify(Buffer.concat(notices.map((what) => encodeNotice(what, this.canExpireNames))), "apart");
   }
 
   /** In turns, because there may be millions. */

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { KernelSizes } from "./kernel-sizes.ts";
 
 const ino = inodeNumber(2, 1);
-const idle = { clock: new ManualClock(), holdsFileLock: () => false };
+const idle = { clock: new ManualClock(), holdsFileLock: () => false, pageBytes: 4096 };
 const entryOf = (sizeBytes: number): Entry => ({
   attributes: { ino, sizeBytes, kind: "file" } as Attributes,
   validity: { attributesMs: 0, entryMs: 0 },
@@ -22,7 +22,7 @@ test.each([
     ...idle,
     directWrites: { mayLeavePages: () => false },
     invalidator: {
-      raiseBetweenWrites: () => Promise.resolve(),
+      passWrites: () => Promise.resolve(),
       invalidate: (what) =>
         new Promise((resolve) => setImmediate(() => resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)))),
     },
@@ -39,7 +39,7 @@ test("no size is shown or raised while a write may have left wrong pages", async
     vfs: { isShared: () => true, isOpen: () => true, isOpenForWriting: () => true },
     ...idle,
     directWrites: { mayLeavePages: () => true },
-    invalidator: { raiseBetweenWrites: () => Promise.resolve(), invalidate: () => Promise.resolve(void events.push("raised")) },
+    invalidator: { passWrites: () => Promise.resolve(), invalidate: () => Promise.resolve(void events.push("raised")) },
   });
   const written = sizes.writing(ino, true, answer.promise);
   const shown = [sizes.whenKnown(entryOf(9)), sizes.whenSafe(entryOf(9))].map(async (entry) => events.push((await entry).attributes.kind));
@@ -56,7 +56,7 @@ test("after a direct write of this mount no reply raises the size, and no raise 
     vfs: { isShared: () => false, isOpen: () => true, isOpenForWriting: () => true },
     ...idle,
     directWrites: { mayLeavePages: () => false },
-    invalidator: { raiseBetweenWrites: () => Promise.resolve(), invalidate: () => sent.promise.then(() => void events.push("raised")) },
+    invalidator: { passWrites: () => Promise.resolve(), invalidate: () => sent.promise.then(() => void events.push("raised")) },
   });
   expect(sizes.isSafe(entryOf(9))).toBe(true);
   sizes.writesDirectly(ino, 77);

@@ -22,15 +22,14 @@
  * the size yet.
  */
 import { waitAtMost } from "@cfs/core";
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
-import type { Invalidator } from "./invalidate.ts";
+import { LastPages, lockMsMax } from "./last-pages.ts";
+import type { LastPagesParts } from "./last-pages.ts";
 
-export interface KernelSizesParts {
+export interface KernelSizesParts extends LastPagesParts {
   readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting">;
-  readonly invalidator: Pick<Invalidator, "invalidate" | "raiseBetweenWrites">;
-  readonly clock: Clock;
   readonly holdsFileLock: (threadId: number) => boolean | null;
   readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
@@ -41,11 +40,10 @@ interface Known {
   raising: Promise<void> | null;
 }
 
-/** A caller that the mount cannot see may itself hold the lock that writes take. */
-const lockMsMax = 250;
 const none: Promise<unknown>[] = [];
 
 export class KernelSizes {
+  readonly lastPages: LastPages;
   readonly #parts: KernelSizesParts;
   /** Only of open files. */
   readonly #known: Map<InodeNumber, Known> = new Map();
@@ -66,6 +64,7 @@ export class KernelSizes {
 
   constructor(parts: KernelSizesParts) {
     this.#parts = parts;
+    this.lastPages = new LastPages(parts);
   }
 
   appendsThroughCache(ino: InodeNumber): void {
@@ -78,9 +77,13 @@ export class KernelSizes {
 
   /** A thread that asks has returned from its own write, so the kernel has that size. */
   #mayLag(ino: InodeNumber, threadId: number): boolean {
-    const { vfs } = this.#parts;
     const writer = this.#directWriters.size === 0 ? undefined : this.#directWriters.get(ino);
     if (writer !== undefined && (writer !== threadId || threadId === 0)) return true;
+    return this.#isOpenAndShared(ino);
+  }
+
+  #isOpenAndShared(ino: InodeNumber): boolean {
+    const { vfs } = this.#parts;
     return vfs.isOpen !== undefined && vfs.isShared(ino) && vfs.isOpen(ino);
   }
 
@@ -140,7 +143,23 @@ export class KernelSizes {
   /** The same for a caller that holds that lock. A raise between two writes would wait for it. */
   whenKnownUnderLock(result: Awaitable<Entry>, threadId: number): Awaitable<Entry> {
     if (result instanceof Promise) return result.then((entry) => this.whenKnownUnderLock(entry, threadId));
-    return this.#appended.has(result.attributes.ino) ? result : this.whenSafe(result, threadId);
+    const { ino } = result.attributes;
+    return this.#appended.has(ino) ? result : this.lastPages.holding(ino, this.whenSafe(result, threadId));
+  }
+
+  /**
+   * The answer to a fallocate that reaches `endBytes`. Afterwards the kernel zeroes its pages from
+   * the size that it knows up to there, so it gets that size first.
+   */
+  allocating(ino: InodeNumber, endBytes: number, answer: Awaitable<void>): Awaitable<void> {
+    if (!(answer instanceof Promise) && !this.#isOpenAndShared(ino)) return answer;
+    const raise = async (): Promise<void> => {
+      await answer;
+      if (!this.#isOpenAndShared(ino)) return;
+      await this.lastPages.beforeRaiseUnderLock(ino);
+      await this.#sendNow(ino, endBytes);
+    };
+    return this.lastPages.holding(ino, raise());
   }
 
   /** No write can begin while the caller holds the lock, so the size may rise at once. */
@@ -186,12 +205,19 @@ export class KernelSizes {
 
   /** It reads the size after the wait, because the file may have been cut meanwhile. */
   async #send(ino: InodeNumber, known: Known): Promise<void> {
+    const { vfs, invalidator } = this.#parts;
     await Promise.all(this.#inTheWay(ino));
-    const sizeBytes = known.sizeBytesMin;
+    const mayBeZeroed = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && !this.#mayBeMisplaced(ino);
+    const dropped = mayBeZeroed ? this.lastPages.beforeRaise(ino, known.sizeBytesMin) : null;
+    if (dropped !== null) await dropped.then(() => Promise.all(this.#inTheWay(ino)));
+    const sizeNow = (): number => Math.min(known.sizeBytesMin, this.#known.get(ino)?.sizeBytesMin ?? Infinity);
+    const sizeBytes = sizeNow();
     if (sizeBytes === 0) return;
-    if (!this.#mayBeMisplaced(ino)) return this.#sendNow(ino, sizeBytes);
-    this.#raisedLate.add(ino);
-    await this.#parts.invalidator.raiseBetweenWrites(ino, sizeBytes);
+    if (this.#mayBeMisplaced(ino)) {
+      this.#raisedLate.add(ino);
+      await invalidator.passWrites(ino, { kind: "size", ino, sizeBytes });
+    } else await this.#sendNow(ino, sizeBytes);
+    this.lastPages.raised(ino, sizeNow());
   }
 
   /** Then an append must not trust the offset of the kernel. */
@@ -201,14 +227,18 @@ export class KernelSizes {
 
   /** The kernel may take this size from a reply. */
   told(ino: InodeNumber, sizeBytes: number): void {
+    this.lastPages.told(ino, sizeBytes);
     const known = this.#known.size === 0 ? undefined : this.#known.get(ino);
     if (known !== undefined) known.sizeBytesMin = Math.min(known.sizeBytesMin, sizeBytes);
   }
 
   /** A descriptor of the file was closed. */
   released(ino: InodeNumber): void {
-    if (this.#known.size + this.#raisedLate.size > 0 && this.#parts.vfs.isOpen?.(ino) !== true)
-      for (const files of [this.#known, this.#raisedLate]) files.delete(ino);
+    if (this.#parts.vfs.isOpen?.(ino) !== true) {
+      this.#known.delete(ino);
+      this.#raisedLate.delete(ino);
+      this.lastPages.closed(ino);
+    }
     if (this.#appended.size + this.#directWriters.size === 0 || this.#parts.vfs.isOpenForWriting(ino)) return;
     this.#appended.delete(ino);
     this.#directWriters.delete(ino);

@@ -155,6 +155,8 @@ export const writeFromCache = 0x1;
 /** fuse_read_in.read_flags and fuse_write_in.write_flags: it names a lock owner, as only requests that pass by the page cache do. */
 export const directLockOwner = 0x2;
 export const writeKillSetId = 0x4;
+/** fuse_fallocate_in.mode */
+export const allocateKeepSize = 0x1;
 /** fuse_fsync_in.fsync_flags */
 export const fsyncDataOnly = 0x1;
 /** fuse_setxattr_in.setxattr_flags */

@@ -141,8 +141,8 @@ export class FuseSession {
   #makeContext(flags: readonly InitFlagName[]): Context {
     const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads, nextTurn } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
-    const kernel = { vfs: this.#vfs, invalidator: this.#invalidator };
-    const sizes = new KernelSizes({ ...kernel, clock: this.#clock, directWrites: this.#directWrites, holdsFileLock });
+    const kernel = { vfs: this.#vfs, invalidator: this.#invalidator, clock: this.#clock };
+    const sizes = new KernelSizes({ ...kernel, pageBytes: this.#options.pageBytes, directWrites: this.#directWrites, holdsFileLock });
     const hasRequestIn = (directory: InodeNumber): boolean =>
       [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
     this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");
@@ -152,7 +152,7 @@ export class FuseSession {
       replies: this.#replies,
       pages: new PagePool(),
       names: new KernelNames(
-        { ...kernel, sizes, clock: this.#clock, isWalkingPath, hasRequestIn, nextTurn, handOver: this.#kept?.handOver },
+        { ...kernel, sizes, isWalkingPath, hasRequestIn, nextTurn, handOver: this.#kept?.handOver },
         { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease, seesThreads },
       ),
       sizes,

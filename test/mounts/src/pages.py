@@ -235,6 +235,56 @@ def ends():
                 expect(f"record {number} of {name}", read(file, number * page), bytes([number]) * page)
 
 
+def gap():
+    """The last page holds bytes behind the kernel's size, and a call of this mount extends the file beyond them."""
+    ways = {
+        "write": lambda file: os.pwrite(file, b"c", 3 * page),
+        "near write": lambda file: os.pwrite(file, b"c", 300),
+        "fallocate": lambda file: os.posix_fallocate(file, 2 * page, page),
+        "truncate": lambda file: os.ftruncate(file, 3 * page),
+    }
+    for way, extend in ways.items():
+        file = os.open(f"{here}/{way}", os.O_CREAT | os.O_RDWR)
+        os.pwrite(file, b"a" * 100, 0)
+        ways[way] = file, extend
+    for way, (file, extend) in ways.items():
+        os.pwrite(os.open(f"{there}/{way}", os.O_WRONLY), b"b" * 100, 100)
+        os.pwrite(file, b"a", 0)
+        os.sendfile(os.memfd_create("copy"), file, 0, page)
+        extend(file)
+        expect(f"the bytes of the other mount after a {way}", os.pread(file, 10, 150), b"b" * 10)
+
+
+def gaps():
+    """Two programs on each mount write records in turns, and so mostly behind the end that their kernel knows."""
+    size, count = 24, 500
+    for name in turns():
+        put(f"{here}/{name}", b"")
+        files = [os.open(f"{mount}/{name}", os.O_RDWR) for mount in [here, there]]
+        done = forks.RawArray("i", 4)
+
+        def write(rank):
+            for index in range(rank, count, 4):
+                while index > 4 * min(done) + 12:
+                    time.sleep(0.0005)
+                os.pwrite(files[rank % 2], b"x" * size, index * size)
+                done[rank] += 1
+
+        def read(rank):
+            copy = os.memfd_create("copy")
+            while (end := 4 * min(done)) < count:
+                first = max(0, end - 16)
+                if rank > 1:
+                    found = os.pread(files[rank % 2], 16 * size, first * size)
+                else:
+                    os.lseek(copy, 0, os.SEEK_SET)
+                    found = os.pread(copy, os.sendfile(copy, files[rank], first * size, 16 * size), 0)
+                expect(f"a zero before record {end}", 0 in found[: (end - first) * size], False)
+                time.sleep(0.0002)
+
+        run_all(*[(work, rank) for work in [write, read] for rank in range(4)])
+
+
 def flagged():
     """Only the flags of the call say that it appends. The kernel does not pass them on."""
     files, wanted = [os.open(f"{mount}/log", os.O_CREAT | os.O_RDWR) for mount in [here, there]], b""
@@ -414,6 +464,6 @@ def killed_in_open():
 
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
-cases |= {"cut-beside-aio": cut_beside_aio, "first-append": first_append}
+cases |= {"cut-beside-aio": cut_beside_aio, "first-append": first_append, "gap": gap, "gaps": gaps}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

@@ -5,6 +5,7 @@ import { AwaitedChange } from "../awaited-change.ts";
 import { appendsByCall } from "../callers.ts";
 import { undoNothing, Wait, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
 import {
+  allocateKeepSize,
   directLockOwner,
   fsyncDataOnly,
   opcode,
@@ -115,6 +116,7 @@ function read(context: Context, request: Request): void {
   const wait = new Wait();
   wait.isDirect = (request.u32(20) & directLockOwner) !== 0;
   if (!wait.isDirect) context.directWrites.cached(request.ino, offsetBytes, length);
+  if (!wait.isDirect && !context.hasWritebackCache) context.sizes.lastPages.reading(request.ino, offsetBytes + length);
   const result = context.vfs.read(request.u64(0), offsetBytes, length, wait);
   const { ino } = request;
   const reply: ReplyWith<ReadResult> = (replies, low, upper, data) => {
@@ -170,6 +172,7 @@ function write(context: Context, request: Request): void {
   if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
   // The kernel writes no byte behind its size back, so an append needs none of this.
   if (isDirect && seen instanceof Promise && !appends && !hasAppendFlag) context.unreturnedWrites.add(ino, offsetBytes, data, seen);
+  if (isShared && !context.hasWritebackCache) seen = context.sizes.lastPages.writing(ino, offsetBytes, isDirect, seen);
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;
@@ -207,14 +210,10 @@ function sync(context: Context, request: Request): void {
 
 /** fuse_fallocate_in: | handle 8 | offset 8 | length 8 | mode 4 | padding 4 |. */
 function allocate(context: Context, request: Request): void {
-  const done = context.vfs.allocate(
-    request.u64(0),
-    request.u32(24),
-    request.offset64(8),
-    request.offset64(16),
-    context.changer(request, request.ino),
-  );
-  context.answer(request, done, replyEmpty, null);
+  const [{ ino }, mode, offsetBytes, lengthBytes] = [request, request.u32(24), request.offset64(8), request.offset64(16)];
+  const done = context.vfs.allocate(request.u64(0), mode, offsetBytes, lengthBytes, context.changer(request, ino));
+  const keepsSize = (mode & allocateKeepSize) !== 0 || context.hasWritebackCache;
+  context.answer(request, keepsSize ? done : context.sizes.allocating(ino, offsetBytes + lengthBytes, done), replyEmpty, null);
 }
 
 const replyCount64: ReplyWith<number> = (replies, low, upper, count) => replies.count64(low, upper, count);
