@@ -11,6 +11,7 @@ export type { OpenDrives } from "./local/drives.ts";
 export { mustBeFit, mustBePrivate } from "./local/new-drives.ts";
 export { OwnEncryption } from "./local/own-encryption.ts";
 export { OwnReport } from "./local/own-report.ts";
+export { isInPlace, mustBeInPlace } from "./local/in-place.ts";
 export { writePrivate } from "./local/private-file.ts";
 export { NodeCalls } from "./remote/node-calls.ts";
 export type { NodeCallsParts } from "./remote/node-calls.ts";

@@ -9,6 +9,7 @@ import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { decodeNodeDisks, encodeNodeDisks, textOf, withoutFigures } from "@cfs/disks";
 import type { DrivePlace } from "@cfs/disks";
+import { mustBeInPlace } from "../local/in-place.ts";
 import { writePrivate } from "../local/private-file.ts";
 
 export interface DiskRegistryParts {
@@ -25,11 +26,6 @@ const waitMs = 1_000;
 /** In a large cluster some temperature changes all the time. */
 const figuresDelayMs = 600_000;
 const retryMs = 60_000;
-
-/** The drive may have been unmounted, or another one mounted in its place. */
-export async function isInPlace({ driveId, path }: DrivePlace): Promise<boolean> {
-  return (await textOf(`${path}/identity.json`)).includes(driveId);
-}
 
 export class DiskRegistry {
   readonly #parts: DiskRegistryParts;
@@ -99,7 +95,7 @@ export class DiskRegistry {
       const text = encodeNodeDisks(this.all.filter(({ node }) => index < wholeCopies || node === self));
       const write = async (): Promise<void> => {
         try {
-          if (!(await isInPlace(drive))) throw new CfsError("NO_DEVICE", "it is another drive");
+          await mustBeInPlace(drive);
           await writePrivate(`${drive.path}/${fileName}`, text);
           this.#copies.set(drive, { edition, dueMs: Number.NEGATIVE_INFINITY });
         } catch (reason) {

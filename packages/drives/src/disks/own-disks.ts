@@ -4,7 +4,8 @@ import { disksToPull } from "@cfs/api/disk-texts";
 import { CfsError, Periodic, Serial, waitAtMost } from "@cfs/core";
 import { DiskWatch, switchLight } from "@cfs/disks";
 import type { DiskWatchParts } from "@cfs/disks";
-import { DiskRegistry, isInPlace } from "./disk-registry.ts";
+import { isInPlace } from "../local/in-place.ts";
+import { DiskRegistry } from "./disk-registry.ts";
 import type { DiskRegistryParts } from "./disk-registry.ts";
 
 export interface OwnDisksParts extends DiskRegistryParts, Pick<DiskWatchParts, "members" | "root"> {}

@@ -8,6 +8,7 @@ import { registryName, parseRegistry, readRegistry, writeRegistry } from "./driv
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), "cfs-registry-"));
   onTestFinished(() => rmSync(path, { recursive: true }));
+  writeFileSync(join(path, "identity.json"), "{}");
   return path;
 }
 
@@ -29,7 +30,13 @@ test("what is written is read, the highest sequence wins, other nodes and damage
   expect(await readRegistry([one, two], "n2")).toBeNull();
   writeFileSync(join(three, registryName), '{"format": 1, "sequence"');
   expect(await readRegistry([three, one, join(three, "none")], "n1")).toEqual(registry);
-  expect(readdirSync(one)).toEqual([registryName]);
+  expect(readdirSync(one)).toEqual([registryName, "identity.json"]);
+});
+
+test("the mount point of a drive that has gone stays empty", async () => {
+  const path = folder();
+  rmSync(join(path, "identity.json"));
+  expect([await writeRegistry([path], registry, silentLogger), readdirSync(path)]).toEqual([false, []]);
 });
 
 test.each(["", "null", "[]", '{"format":2,"sequence":1,"nodeId":"n","drives":[]}', '{"format":1,"sequence":"1","nodeId":"n","drives":[]}'])(

@@ -18,6 +18,7 @@ import type { Logger } from "@cfs/core";
 import { CfsError, syncPath } from "@cfs/core";
 import { isCopyPlan } from "../state/copy-plan.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
+import { mustBeInPlace } from "./in-place.ts";
 import { writePrivate } from "./private-file.ts";
 
 export const registryName = "drives.json";
@@ -86,6 +87,7 @@ export async function writeRegistry(paths: readonly string[], registry: DriveReg
   const text = `${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, null, 2)}\n`;
   const write = async (path: string): Promise<boolean> => {
     try {
+      await mustBeInPlace({ path });
       await writePrivate(`${path}/${registryName}`, text);
       await syncPath(path);
       return true;

@@ -7,7 +7,7 @@
 import { constants, open, readFile, stat } from "node:fs/promises";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { writePrivate } from "@cfs/drives";
+import { mustBeInPlace, writePrivate } from "@cfs/drives";
 import type { TextCipher } from "@cfs/storage";
 import { decodeHistory, encodeHistory } from "./history-format.ts";
 import type { HistoryRecord } from "./history-format.ts";
@@ -89,8 +89,7 @@ export class HistoryFiles {
     const file = `${path}/${fileName}`;
     try {
       while (copy.position !== history.position) {
-        // The drive may have been unmounted, or another one mounted in its place.
-        if (!(await readFile(`${path}/identity.json`, "utf8")).includes(driveId)) throw new CfsError("NO_DEVICE", "it is another drive");
+        await mustBeInPlace({ path, driveId });
         const from = copy.appendedCount < appendedMax ? copy.position : null;
         const { records, position } = history.page(from ?? "", Number.POSITIVE_INFINITY);
         await (from === null ? writePrivate : append)(file, keys.sealText(file, encodeHistory(records)));

@@ -8,7 +8,7 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import { writePrivate } from "@cfs/drives";
+import { mustBeInPlace, writePrivate } from "@cfs/drives";
 import { blankBook, Copies, emptyBook, encodeBook, liveTargets } from "@cfs/notices";
 import type { Book, Notifier, Sealer, TargetOutline } from "@cfs/notices";
 import type { TextCipher } from "@cfs/storage";
@@ -120,9 +120,8 @@ export class NoticeFiles {
   async #write(driveId: string, book: Book): Promise<void> {
     const { drives, keys } = this.#parts;
     const path = drives().find((one) => one.driveId === driveId)?.path;
-    // The drive may have been unmounted, or another one mounted in its place.
-    if (path === undefined || !(await readFile(join(path, "identity.json"), "utf8")).includes(driveId))
-      throw new CfsError("NO_DEVICE", "the drive is gone");
+    if (path === undefined) throw new CfsError("NO_DEVICE", "the drive is gone");
+    await mustBeInPlace({ path, driveId });
     const file = join(path, fileName);
     await writePrivate(file, keys.sealText(file, await this.#sealer.seal(book)));
   }

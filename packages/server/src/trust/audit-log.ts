@@ -8,7 +8,7 @@
  */
 import { constants, open, readFile } from "node:fs/promises";
 import { CfsError, Serial, waitAtMost } from "@cfs/core";
-import { writePrivate } from "@cfs/drives";
+import { isInPlace, mustBeInPlace, writePrivate } from "@cfs/drives";
 import type { TextCipher } from "@cfs/storage";
 import { auditLine, auditStart, verifyAudit } from "@cfs/trust";
 import type { AuditFact, AuditPlace } from "@cfs/trust";
@@ -65,7 +65,8 @@ export class AuditLog {
     // What was changed stays as evidence on its own drive.
     const isReplaceable = (text: string): boolean => text !== best.text && best.text.startsWith(text.slice(0, text.lastIndexOf("\n") + 1));
     for (const { path, text } of copies)
-      if (isReplaceable(text)) await writePrivate(fileOn(path), parts.keys.sealText(fileOn(path), best.text));
+      if (isReplaceable(text) && (await isInPlace({ path })))
+        await writePrivate(fileOn(path), parts.keys.sealText(fileOn(path), best.text));
     if (best.place.seq > this.#place.seq) [this.#place, this.#recent] = [best.place, []];
     this.#whole = new Set(copies.map(({ path }) => path));
   }
@@ -107,7 +108,7 @@ export class AuditLog {
     const whole = new Set(paths().filter((path) => this.#whole.has(path)));
     this.#whole = whole;
     const writes = [...whole].map((path) =>
-      append(fileOn(path), keys.sealText(fileOn(path), text)).catch((reason: unknown) => {
+      append(path, keys.sealText(fileOn(path), text)).catch((reason: unknown) => {
         whole.delete(path);
         logger.error("the audit log could not be written to a drive", { path, reason: CfsError.from(reason).message });
         throw reason;
@@ -164,8 +165,9 @@ async function textAt(keys: TextCipher, directory: string): Promise<string> {
 }
 
 async function append(path: string, text: string): Promise<void> {
+  await mustBeInPlace({ path });
   const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
-  await using file = await open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600);
+  await using file = await open(fileOn(path), O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600);
   await file.writeFile(text);
   await file.datasync();
 }

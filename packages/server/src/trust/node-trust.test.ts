@@ -42,6 +42,7 @@ beforeEach(() => {
   home = join(folder, "home");
   drives = ["d1", "d2"].map((name) => join(folder, name));
   for (const path of [home, ...drives]) mkdirSync(path);
+  for (const path of drives) writeFileSync(join(path, "identity.json"), "{}");
   const state = new KvState(new MemoryKv());
   const context = { clientId: null, payloadIndex: null };
   applyCommand(
@@ -194,6 +195,7 @@ test("a node without the secret of the authority renews its certificate at anoth
     { timeoutMs: 10_000 },
   );
   writeFileSync(join(home, "secrets.json"), encodeNodeSecrets(secrets));
+  writeFileSync(join(home, "identity.json"), "{}");
   const log = { ...parts.log, others: ["127.0.0.1:1", `127.0.0.1:${rpc.address.port}`] };
   const versions: unknown[] = [];
   for (const days of [19, 21]) {

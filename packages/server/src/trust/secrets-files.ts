@@ -8,7 +8,7 @@
 import { readFile } from "node:fs/promises";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { writePrivate } from "@cfs/drives";
+import { mustBeInPlace, writePrivate } from "@cfs/drives";
 import type { TextCipher } from "@cfs/storage";
 import { decodeNodeSecrets, encodeNodeSecrets, secretsName } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
@@ -64,6 +64,7 @@ export class SecretsFiles {
     const writes = paths().map(async (directory) => {
       try {
         const path = `${directory}/${secretsName}`;
+        await mustBeInPlace({ path: directory });
         await writePrivate(path, keys.sealText(path, text));
         written++;
       } catch (reason) {
