@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Drive, Reason } from "@cfs/api";
 import { silentLogger, systemRandom } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { kindOf, reason, reasonCodes } from "../admin/reasons.ts";
 import type { Scene } from "../admin/reasons.ts";
 import { Chronicle } from "./chronicle.ts";
@@ -58,6 +58,19 @@ test("a state has two events, however its numbers change, and a short one has no
   bed.reasons = [];
   expect(await bed.after(20)).toEqual(["87 % full", "the drives are not nearly full any more, after 40 s"]);
   expect(bed.chronicle.samples).toHaveLength(1);
+});
+
+test("one look that stalls hides no state that follows it", async () => {
+  const bed = new Bed();
+  await bed.after(5);
+  const sight = bed.coordinator.sight();
+  vi.spyOn(bed.coordinator, "sight").mockImplementationOnce(() => {
+    vi.spyOn(bed.clock, "monotonicMs").mockReturnValueOnce(bed.clock.monotonicMs() + 200);
+    return sight;
+  });
+  await bed.after(1);
+  bed.reasons = [reason("drive-failing", "a disk fails", { subject: "aaaaaaaa" })];
+  expect(await bed.after(2)).toEqual(["a disk fails"]);
 });
 
 test("a failed drive is not well because a new coordinator knows nothing yet, or its server is away", async () => {

@@ -40,6 +40,8 @@ export type Happening = Pick<NewEvent, "kind" | "level" | "text"> & { readonly s
 const lookMs = 1_000;
 /** In a large cluster a look takes longer. Looks get a two-hundredth of the time at most. */
 const restTimes = 200;
+/** The quickest of so many looks counts, or one stall of the machine would hide the next events. */
+const timedLookCount = 3;
 const restMsMax = 30_000;
 /** A new coordinator has not heard from all nodes yet, so it takes no missing reason for an end. */
 const settleMs = 3_000;
@@ -79,6 +81,7 @@ export class Chronicle {
   #minute = 0;
   #eventCount = 0;
   #restUntilMs = 0;
+  #looksMs: readonly number[] = [0];
   #sampledSlot = 0;
   /** Numbers rise in the order of joining. */
   #newestNode: number;
@@ -166,7 +169,8 @@ export class Chronicle {
     const beganMs = clock.monotonicMs();
     if (of === null || this.#term === null || coordinator() !== of || beganMs < this.#restUntilMs) return;
     const sight = of.sight();
-    this.#restUntilMs = beganMs + Math.min(restMsMax, restTimes * (clock.monotonicMs() - beganMs));
+    this.#looksMs = [...this.#looksMs, clock.monotonicMs() - beganMs].slice(-timedLookCount);
+    this.#restUntilMs = beganMs + Math.min(restMsMax, restTimes * Math.min(...this.#looksMs));
     this.#note(sight, this.#term.watch, beganMs - this.#term.sinceMs >= settleMs);
   }
 
