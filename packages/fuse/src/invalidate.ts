@@ -145,7 +145,8 @@ export class Invalidator {
 
   /**
    * Waits until no write of the file is under way, and sends `next` right then. To expire a name,
-   * the kernel takes the lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does not.
+   * the kernel takes the lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does
+   * not.
    */
   async passWrites(ino: InodeNumber, ...next: readonly Notice[]): Promise<void> {
     const notices: Notice[] = [{ kind: "entry", parent: ino, name: "-" as Name }, ...next];

@@ -69,10 +69,8 @@ export class LastPages {
       return count;
     };
     if (places.length === 0 && !(answer instanceof Promise)) return written(answer);
-    const dropped = Promise.all(places.map((at) => this.#drop(ino, at)));
-    const safe = Promise.resolve(answer)
-      .finally(() => dropped)
-      .then(written);
+    // A write that fails has zeroed them too.
+    const safe = Promise.allSettled([answer, ...places.map((at) => this.#drop(ino, at))]).then(async () => written(await answer));
     return isDirect ? safe : this.holding(ino, safe);
   }
 
