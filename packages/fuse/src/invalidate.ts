@@ -148,8 +148,12 @@ export class Invalidator {
    * the kernel takes the lock of the parent first, also if that is a file. Linux 6.19 to 7.1 does
    * not.
    */
-  async passWrites(ino: InodeNumber, ...next: readonly Notice[]): Promise<void> {
-    const notices: Notice[] = [{ kind: "entry", parent: ino, name: "-" as Name }, ...next];
+  passWrites(ino: InodeNumber, ...next: readonly Notice[]): Promise<void> {
+    return this.inOrder([{ kind: "entry", parent: ino, name: "-" as Name }, ...next]);
+  }
+
+  /** One thread of their own sends them without a pause. */
+  async inOrder(notices: readonly Notice[]): Promise<void> {
     if (!this.#isClosed) await this.#device.notify(Buffer.concat(notices.map((what) => encodeNotice(what, this.canExpireNames))), "apart");
   }
 

@@ -23,6 +23,7 @@ test.each([
     directWrites: { mayLeavePages: () => false },
     invalidator: {
       passWrites: () => Promise.resolve(),
+      inOrder: () => Promise.resolve(),
       invalidate: (what) =>
         new Promise((resolve) => setImmediate(() => resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)))),
     },
@@ -39,7 +40,11 @@ test("no size is shown or raised while a write may have left wrong pages", async
     vfs: { isShared: () => true, isOpen: () => true, isOpenForWriting: () => true },
     ...idle,
     directWrites: { mayLeavePages: () => true },
-    invalidator: { passWrites: () => Promise.resolve(), invalidate: () => Promise.resolve(void events.push("raised")) },
+    invalidator: {
+      passWrites: () => Promise.resolve(),
+      inOrder: () => Promise.resolve(),
+      invalidate: () => Promise.resolve(void events.push("raised")),
+    },
   });
   const written = sizes.writing(ino, true, answer.promise);
   const shown = [sizes.whenKnown(entryOf(9)), sizes.whenSafe(entryOf(9))].map(async (entry) => events.push((await entry).attributes.kind));
@@ -56,7 +61,11 @@ test("after a direct write of this mount no reply raises the size, and no raise 
     vfs: { isShared: () => false, isOpen: () => true, isOpenForWriting: () => true },
     ...idle,
     directWrites: { mayLeavePages: () => false },
-    invalidator: { passWrites: () => Promise.resolve(), invalidate: () => sent.promise.then(() => void events.push("raised")) },
+    invalidator: {
+      passWrites: () => Promise.resolve(),
+      inOrder: () => Promise.resolve(),
+      invalidate: () => sent.promise.then(() => void events.push("raised")),
+    },
   });
   expect(sizes.isSafe(entryOf(9))).toBe(true);
   sizes.writesDirectly(ino, 77);

@@ -156,8 +156,7 @@ export class KernelSizes {
     const raise = async (): Promise<void> => {
       await answer;
       if (!this.#isOpenAndShared(ino)) return;
-      await this.lastPages.beforeRaiseUnderLock(ino);
-      await this.#sendNow(ino, endBytes);
+      await this.#sendNow(ino, endBytes, this.lastPages.areHidden(ino, endBytes));
     };
     return this.lastPages.holding(ino, raise());
   }
@@ -184,8 +183,9 @@ export class KernelSizes {
     return known.raising;
   }
 
-  #sendNow(ino: InodeNumber, sizeBytes: number): Promise<void> {
-    const raising = this.#parts.invalidator.invalidate({ kind: "size", ino, sizeBytes });
+  #sendNow(ino: InodeNumber, sizeBytes: number, uncovers = false): Promise<void> {
+    const { invalidator } = this.#parts;
+    const raising = uncovers ? this.lastPages.uncover(ino, sizeBytes) : invalidator.invalidate({ kind: "size", ino, sizeBytes });
     const all: Promise<unknown> = Promise.all([this.#raises.get(ino), raising]).then(
       () => this.#raises.get(ino) === all && this.#raises.delete(ino),
     );
@@ -207,16 +207,15 @@ export class KernelSizes {
   async #send(ino: InodeNumber, known: Known): Promise<void> {
     const { vfs, invalidator } = this.#parts;
     await Promise.all(this.#inTheWay(ino));
-    const mayBeZeroed = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && !this.#mayBeMisplaced(ino);
-    const dropped = mayBeZeroed ? this.lastPages.beforeRaise(ino, known.sizeBytesMin) : null;
-    if (dropped !== null) await dropped.then(() => Promise.all(this.#inTheWay(ino)));
+    const uncovers = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && this.lastPages.areHidden(ino, known.sizeBytesMin);
+    if (uncovers && !this.#mayBeMisplaced(ino)) await this.lastPages.passWrites(ino).then(() => Promise.all(this.#inTheWay(ino)));
     const sizeNow = (): number => Math.min(known.sizeBytesMin, this.#known.get(ino)?.sizeBytesMin ?? Infinity);
     const sizeBytes = sizeNow();
     if (sizeBytes === 0) return;
     if (this.#mayBeMisplaced(ino)) {
       this.#raisedLate.add(ino);
       await invalidator.passWrites(ino, { kind: "size", ino, sizeBytes });
-    } else await this.#sendNow(ino, sizeBytes);
+    } else await this.#sendNow(ino, sizeBytes, uncovers);
     this.lastPages.raised(ino, sizeNow());
   }
 

@@ -2,19 +2,22 @@
 import { inodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
+import type { Notice } from "./invalidate.ts";
 import { LastPages } from "./last-pages.ts";
 
 const ino = inodeNumber(2, 1);
 const turn = () => new Promise(setImmediate);
+const shown = (what: Notice) => ("offsetBytes" in what ? what.offsetBytes : what.kind);
 
 function made() {
-  const [dropped, passed] = [[] as number[], Promise.withResolvers<void>()];
+  const [dropped, passed] = [[] as unknown[], Promise.withResolvers<void>()];
   const pages = new LastPages({
     clock: new ManualClock(),
     pageBytes: 4096,
     invalidator: {
       passWrites: () => passed.promise,
-      invalidate: (what) => Promise.resolve(void dropped.push("offsetBytes" in what ? what.offsetBytes : -1)),
+      invalidate: (what) => turn().then(() => void dropped.push(shown(what))),
+      inOrder: (notices) => turn().then(() => void dropped.push(notices.map(shown))),
     },
   });
   return { pages, dropped, pass: passed.resolve };
@@ -33,19 +36,36 @@ test("writes before the size, at it, or without a read wait for nothing", () => 
   expect(pages.writing(ino, 5_000, false, 10)).toBe(10);
   pages.reading(ino, 8192);
   for (const offsetBytes of [0, 5_010, 5_020]) expect(pages.writing(ino, offsetBytes, false, 10)).toBe(10);
-  expect([pages.beforeRaise(ino, 5_030), dropped]).toEqual([null, []]);
+  expect([pages.areHidden(ino, 5_030), dropped]).toEqual([false, []]);
 });
 
-test.each(["ends", "sends its request"])("a raise drops that page when the write under way %s", async (event) => {
-  const { pages, dropped, pass } = made();
+test.each(["ends", "sends its request"])("a raise waits until the write under way %s", async (event) => {
+  const { pages, pass } = made();
   pages.reading(ino, 8192);
-  const raising = pages.beforeRaise(ino, 6_000);
-  await turn();
-  expect(dropped).toEqual([]);
+  const passing = pages.passWrites(ino).then(() => "passed");
+  expect([pages.areHidden(ino, 6_000), await Promise.race([passing, turn()])]).toEqual([true, undefined]);
   if (event === "ends") pass();
   else void pages.holding(ino, new Promise(() => undefined));
+  expect(await passing).toBe("passed");
+});
+
+test("the next write cannot begin between the drop and the raise", async () => {
+  const { pages, dropped } = made();
+  const answer = Promise.withResolvers<number>();
+  pages.reading(ino, 8192);
+  const written = pages.writing(ino, 0, false, answer.promise);
+  const raising = pages.uncover(ino, 6_000);
+  answer.resolve(10);
+  await written;
+  expect(dropped).toEqual([4096, "size"]);
   await raising;
-  expect(dropped).toEqual([4096]);
+});
+
+test("without a write, one thread sends both", async () => {
+  const { pages, dropped } = made();
+  pages.reading(ino, 8192);
+  await pages.uncover(ino, 6_000);
+  expect(dropped).toEqual([[4096, "size"]]);
 });
 
 test("the first write after a raise drops the page of the old size", async () => {

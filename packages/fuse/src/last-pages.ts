@@ -10,10 +10,10 @@
 import { waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
-import type { Invalidator } from "./invalidate.ts";
+import type { Invalidator, Notice } from "./invalidate.ts";
 
 export interface LastPagesParts {
-  readonly invalidator: Pick<Invalidator, "invalidate" | "passWrites">;
+  readonly invalidator: Pick<Invalidator, "invalidate" | "inOrder" | "passWrites">;
   readonly clock: Clock;
   readonly pageBytes: number;
 }
@@ -31,6 +31,7 @@ interface End {
   /** Requests without an answer whose callers hold the lock of the file. */
   holderCount: number;
   onHolder: PromiseWithResolvers<void> | null;
+  readonly raises: Set<Promise<void>>;
 }
 
 /** A caller that the mount cannot see may itself hold the lock that writes take. */
@@ -46,7 +47,9 @@ export class LastPages {
   }
 
   #endOf(ino: InodeNumber): End {
-    const end = this.#ends.get(ino) ?? { sizeBytesMin: 0, readEndBytes: 0, formerBytes: null, holderCount: 0, onHolder: null };
+    const known = this.#ends.get(ino);
+    if (known !== undefined) return known;
+    const end: End = { sizeBytesMin: 0, readEndBytes: 0, formerBytes: null, holderCount: 0, onHolder: null, raises: new Set() };
     this.#ends.set(ino, end);
     return end;
   }
@@ -68,42 +71,61 @@ export class LastPages {
       if (!isDirect) end.sizeBytesMin = Math.max(end.sizeBytesMin, offsetBytes + count);
       return count;
     };
-    if (places.length === 0 && !(answer instanceof Promise)) return written(answer);
+    if (places.length + end.raises.size === 0 && !(answer instanceof Promise)) return written(answer);
+    const drops = places.map((at) => this.#parts.invalidator.invalidate(this.#pageAt(ino, at)));
     // A write that fails has zeroed them too.
-    const safe = Promise.allSettled([answer, ...places.map((at) => this.#drop(ino, at))]).then(async () => written(await answer));
+    const safe = Promise.allSettled([answer, ...drops]).then(async () => written(await answer));
     return isDirect ? safe : this.holding(ino, safe);
   }
 
-  /** Notes a request whose caller holds the lock of the file. Returns `answer`. */
+  /** The answer to a request whose caller holds the lock of the file. It keeps it during a raise. */
   holding<T>(ino: InodeNumber, answer: Awaitable<T>): Awaitable<T> {
     const end = this.#ends.get(ino);
     if (end === undefined || !(answer instanceof Promise)) return answer;
     end.holderCount++;
     end.onHolder?.resolve();
     end.onHolder = null;
-    const leave = (): void => void end.holderCount--;
-    answer.then(leave, leave);
-    return answer;
+    return Promise.allSettled([answer]).then(async () => {
+      while (end.raises.size > 0) await Promise.all(end.raises);
+      end.holderCount--;
+      return answer;
+    });
   }
 
-  /**
-   * Resolves when a message may raise the size. Null if it may at once. A write that has seen the
-   * old size can be waiting for the lock of the page, so it must have sent its request first.
-   */
-  beforeRaise(ino: InodeNumber, sizeBytes: number): Promise<void> | null {
+  /** Whether this size would uncover bytes of a page that the kernel may have. */
+  areHidden(ino: InodeNumber, sizeBytes: number): boolean {
     const end = this.#ends.get(ino);
-    if (end === undefined || end.sizeBytesMin >= Math.min(sizeBytes, end.readEndBytes)) return null;
-    const { clock, invalidator } = this.#parts;
-    const drop = (): Promise<void> => this.#drop(ino, end.sizeBytesMin);
-    if (end.holderCount > 0) return drop();
+    return end !== undefined && end.sizeBytesMin < Math.min(sizeBytes, end.readEndBytes);
+  }
+
+  /** A write that has seen the old size can be waiting for the page. This waits for its request. */
+  async passWrites(ino: InodeNumber): Promise<void> {
+    await this.#unlessHeld(this.#ends.get(ino), () => this.#parts.invalidator.passWrites(ino));
+  }
+
+  /** Drops the page, and raises the size. */
+  async uncover(ino: InodeNumber, sizeBytes: number): Promise<void> {
+    const [end, { invalidator }] = [this.#ends.get(ino), this.#parts];
+    const [page, size] = [this.#pageAt(ino, end?.sizeBytesMin ?? 0), { kind: "size", ino, sizeBytes } as const];
+    const raise = async (): Promise<void> => {
+      // While nobody holds the lock, a read and a write must find no time between the two.
+      if (await this.#unlessHeld(end, () => invalidator.inOrder([page, size]))) return;
+      await invalidator.invalidate(page);
+      await invalidator.invalidate(size);
+    };
+    const raising = raise();
+    end?.raises.add(raising);
+    await raising;
+    end?.raises.delete(raising);
+  }
+
+  /** False if the messages have not ended, because they may be waiting for a holder of the lock. */
+  async #unlessHeld(end: End | undefined, send: () => Promise<void>): Promise<boolean> {
+    if (end === undefined || end.holderCount > 0) return false;
+    let hasEnded = false;
     end.onHolder ??= Promise.withResolvers();
-    return waitAtMost(clock, lockMsMax, Promise.race([invalidator.passWrites(ino), end.onHolder.promise])).then(drop);
-  }
-
-  /** The same for a caller that holds the lock. */
-  async beforeRaiseUnderLock(ino: InodeNumber): Promise<void> {
-    const end = this.#ends.get(ino);
-    if (end !== undefined && end.sizeBytesMin < end.readEndBytes) await this.#drop(ino, end.sizeBytesMin);
+    await waitAtMost(this.#parts.clock, lockMsMax, Promise.race([send().then(() => (hasEnded = true)), end.onHolder.promise]));
+    return hasEnded;
   }
 
   /** A message has raised the size. */
@@ -123,9 +145,8 @@ export class LastPages {
   }
 
   /** A locked page is not valid, and its request may wait for the caller. */
-  #drop(ino: InodeNumber, atBytes: number): Promise<void> {
-    const { invalidator, pageBytes } = this.#parts;
-    const offsetBytes = atBytes - (atBytes % pageBytes);
-    return invalidator.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes: pageBytes, lane: "unlessLocked" });
+  #pageAt(ino: InodeNumber, atBytes: number): Notice {
+    const { pageBytes } = this.#parts;
+    return { kind: "pages", ino, offsetBytes: atBytes - (atBytes % pageBytes), lengthBytes: pageBytes, lane: "unlessLocked" };
   }
 }
