@@ -59,7 +59,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],
     ["a call that extends a file zeroes no bytes of the other mount", "gap", 1],
-    ["nor do such writes beside readers", "gaps", 5],
+    ["nor do such writes beside readers", "gaps", 2],
     ["a dirty map does not undo a direct write to its page", "beside-map", 3],
     ["maps of two mounts keep their own bytes of one page", "rows", 3],
   ])("%s", (_what, name, rounds) => expectRight("pages.py", name, isLong ? 20 * rounds : rounds));

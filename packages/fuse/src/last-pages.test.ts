@@ -6,7 +6,7 @@ import type { Notice } from "./invalidate.ts";
 import { LastPages } from "./last-pages.ts";
 
 const ino = inodeNumber(2, 1);
-const turn = () => new Promise(setImmediate);
+const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 const shown = (what: Notice) => ("offsetBytes" in what ? what.offsetBytes : what.kind);
 
 function made() {
