@@ -68,6 +68,15 @@ test("without a write, one thread sends both", async () => {
   expect(dropped).toEqual([[4096, "size"]]);
 });
 
+test("a write hears once of a read that has followed the drop", async () => {
+  const { pages } = made();
+  pages.reading(ino, 8192);
+  expect(pages.wasRefilled(ino)).toBe(false);
+  await pages.uncover(ino, 6_000);
+  pages.reading(ino, 8192);
+  expect([pages.wasRefilled(ino), pages.wasRefilled(ino)]).toEqual([true, false]);
+});
+
 test("the first write after a raise drops the page of the old size", async () => {
   const { pages, dropped } = made();
   pages.reading(ino, 8192);

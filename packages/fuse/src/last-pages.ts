@@ -28,6 +28,8 @@ interface End {
   readEndBytes: number;
   /** An earlier end, which a write that is under way may have seen. */
   formerBytes: number | null;
+  /** What has happened to that page since the last write through the page cache. */
+  page: "kept" | "dropped" | "refilled";
   /** Requests without an answer whose callers hold the lock of the file. */
   holderCount: number;
   onHolder: PromiseWithResolvers<void> | null;
@@ -49,7 +51,15 @@ export class LastPages {
   #endOf(ino: InodeNumber): End {
     const known = this.#ends.get(ino);
     if (known !== undefined) return known;
-    const end: End = { sizeBytesMin: 0, readEndBytes: 0, formerBytes: null, holderCount: 0, onHolder: null, raises: new Set() };
+    const end: End = {
+      sizeBytesMin: 0,
+      readEndBytes: 0,
+      formerBytes: null,
+      page: "kept",
+      holderCount: 0,
+      onHolder: null,
+      raises: new Set(),
+    };
     this.#ends.set(ino, end);
     return end;
   }
@@ -57,8 +67,20 @@ export class LastPages {
   /** The kernel fills its pages up to here. */
   reading(ino: InodeNumber, endBytes: number): void {
     const end = this.#endOf(ino);
+    if (end.page === "dropped") end.page = "refilled";
     end.readEndBytes = Math.max(end.readEndBytes, endBytes);
     end.sizeBytesMin = Math.max(end.sizeBytesMin, endBytes - this.#parts.pageBytes);
+  }
+
+  /**
+   * For each write through the page cache. The kernel puts its bytes into the page before it sends
+   * the request, so a drop and a read in between have undone that.
+   */
+  wasRefilled(ino: InodeNumber): boolean {
+    const end = this.#ends.get(ino);
+    const wasRefilled = end?.page === "refilled";
+    if (end?.raises.size === 0) end.page = "kept";
+    return wasRefilled;
   }
 
   /** The answer to a write of a shared file, when the size may pass what it has zeroed. */
@@ -72,13 +94,15 @@ export class LastPages {
       return count;
     };
     if (places.length + end.raises.size === 0 && !(answer instanceof Promise)) return written(answer);
-    const drops = places.map((at) => this.#parts.invalidator.invalidate(this.#pageAt(ino, at)));
+    const drops = places.map((at) => this.#parts.invalidator.invalidate(this.#dropOf(ino, at)));
     // A write that fails has zeroed them too.
     const safe = Promise.allSettled([answer, ...drops]).then(async () => written(await answer));
     return isDirect ? safe : this.holding(ino, safe);
   }
 
-  /** The answer to a request whose caller holds the lock of the file. It keeps it during a raise. */
+  /**
+   * The answer to a request whose caller holds the lock of the file. It keeps it during a raise.
+   */
   holding<T>(ino: InodeNumber, answer: Awaitable<T>): Awaitable<T> {
     const end = this.#ends.get(ino);
     if (end === undefined || !(answer instanceof Promise)) return answer;
@@ -106,7 +130,7 @@ export class LastPages {
   /** Drops the page, and raises the size. */
   async uncover(ino: InodeNumber, sizeBytes: number): Promise<void> {
     const [end, { invalidator }] = [this.#ends.get(ino), this.#parts];
-    const [page, size] = [this.#pageAt(ino, end?.sizeBytesMin ?? 0), { kind: "size", ino, sizeBytes } as const];
+    const [page, size] = [this.#dropOf(ino, end?.sizeBytesMin ?? 0), { kind: "size", ino, sizeBytes } as const];
     const raise = async (): Promise<void> => {
       // While nobody holds the lock, a read and a write must find no time between the two.
       if (await this.#unlessHeld(end, () => invalidator.inOrder([page, size]))) return;
@@ -145,8 +169,9 @@ export class LastPages {
   }
 
   /** A locked page is not valid, and its request may wait for the caller. */
-  #pageAt(ino: InodeNumber, atBytes: number): Notice {
-    const { pageBytes } = this.#parts;
+  #dropOf(ino: InodeNumber, atBytes: number): Notice {
+    const [end, { pageBytes }] = [this.#ends.get(ino), this.#parts];
+    if (end?.page === "kept") end.page = "dropped";
     return { kind: "pages", ino, offsetBytes: atBytes - (atBytes % pageBytes), lengthBytes: pageBytes, lane: "unlessLocked" };
   }
 }

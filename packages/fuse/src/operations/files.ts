@@ -164,6 +164,7 @@ function write(context: Context, request: Request): void {
     appends = isShared && hasAppendFlag;
     options = { ...options, appends, callAppends, mayContinue: mayContinue(context, offsetBytes, data.length, isDirect) };
   }
+  if (isShared && options.fillsPages === true && context.sizes.lastPages.wasRefilled(ino)) options = { ...options, mayLackBytes: true };
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
   if (options.fillsPages === true && hasAppendFlag) context.sizes.appendsThroughCache(ino);

@@ -187,7 +187,7 @@ export class FileContent {
       this.#splitAppends.wrote(file.ino, mayContinue);
       if (isRanged || kind !== "write") return bytes.length;
       this.#kernelPages.filled(request);
-      if (this.#kernelPages.mayLack(pages)) wrong = pages;
+      if (this.#kernelPages.mayLack(pages) || options.mayLackBytes === true) wrong = pages;
       if (offsetBytes === pages.offsetBytes) return bytes.length;
       // The kernel has put the bytes where it thought that the file ends.
       wrong = { ...pages, offsetBytes: Math.min(offsetBytes, pages.offsetBytes), lengthBytes: 0 };

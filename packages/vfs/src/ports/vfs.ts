@@ -200,6 +200,8 @@ export interface WriteOptions {
   readonly fromPageCache: boolean;
   /** The kernel keeps the bytes in its page cache too. */
   readonly fillsPages?: boolean;
+  /** The front end has dropped a page, and a read may have brought its old bytes back. */
+  readonly mayLackBytes?: boolean;
   /** The caller asks for the attributes next. That would end a range lease, and wait for a commit. */
   readonly needsLease?: boolean;
   /** Whether the bytes go to the end of the file, and not to the offset. Default: as the file was opened. */
