@@ -73,9 +73,31 @@ test("after a direct write of this mount no reply raises the size, and no raise 
   expect(sizes.whenKnown(entryOf(9), 77), "the writer itself waits for nothing").toEqual(entryOf(9));
   const replies = [sizes.whenKnown(entryOf(9), 78), sizes.whenSafe(entryOf(9), 78), sizes.whenKnownUnderLock(entryOf(9), 78)];
   await new Promise(setImmediate);
-  const shown = [...replies, sizes.afterCut(ino, entryOf(0))].map(async (entry) => events.push((await entry).attributes.kind));
+  const shown = [...replies, sizes.afterCut(ino, 0, entryOf(0))].map(async (entry) => events.push((await entry).attributes.kind));
   await new Promise(setImmediate);
   sent.resolve();
   await Promise.all(shown);
   expect(events).toEqual(["raised", "file", "file", "file", "file"]);
+});
+
+test.each([
+  ["told", 9],
+  ["endsAt", 4],
+] as const)("a raise that waits follows a cut, but no older reply (%s)", async (how, wanted) => {
+  const [raised, answer] = [[] as number[], Promise.withResolvers<number>()];
+  const sizes = new KernelSizes({
+    vfs: { isShared: () => true, isOpen: () => true, isOpenForWriting: () => true },
+    ...idle,
+    directWrites: { mayLeavePages: () => true },
+    invalidator: {
+      passWrites: () => Promise.resolve(),
+      inOrder: () => Promise.resolve(),
+      invalidate: (what) => Promise.resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)),
+    },
+  });
+  const all = [sizes.writing(ino, true, answer.promise), sizes.raise(ino, 9)];
+  sizes[how](ino, 4);
+  answer.resolve(1);
+  await Promise.all(all.map(async (one) => one));
+  expect(raised).toEqual([wanted]);
 });

@@ -57,6 +57,9 @@ export class KernelSizes {
   /** Resolves when the raises that wait for no lock have ended. */
   readonly #raises: Map<InodeNumber, Promise<unknown>> = new Map();
 
+  /** Raises that have not sent their message yet. */
+  readonly #waiting: Set<{ readonly ino: InodeNumber; sizeBytes: number }> = new Set();
+
   /**
    * Open files with a raise that has waited for their lock, and so may have followed a truncate.
    */
@@ -178,7 +181,7 @@ export class KernelSizes {
     const last = this.#known.get(ino);
     if (sizeBytes === 0 || (last !== undefined && last.sizeBytesMin >= sizeBytes)) return last?.raising ?? null;
     const known: Known = { sizeBytesMin: sizeBytes, raising: null };
-    known.raising = this.#send(ino, known).then(() => void (known.raising = null));
+    known.raising = this.#send(ino, sizeBytes).then(() => void (known.raising = null));
     if (this.#parts.vfs.isOpen?.(ino) === true) this.#known.set(ino, known);
     return known.raising;
   }
@@ -197,31 +200,42 @@ export class KernelSizes {
    * The result of a truncate, when no earlier raise can undo it. The next append goes where the
    * kernel says, unless the file is shared.
    */
-  afterCut<T>(ino: InodeNumber, result: Awaitable<T>): Awaitable<T> {
-    if (result instanceof Promise) return result.then((value) => this.afterCut(ino, value));
+  afterCut<T>(ino: InodeNumber, sizeBytes: number, result: Awaitable<T>): Awaitable<T> {
+    if (result instanceof Promise) return result.then((value) => this.afterCut(ino, sizeBytes, value));
+    this.endsAt(ino, sizeBytes);
     const raises = this.#raises.size === 0 ? undefined : this.#raises.get(ino);
     return raises === undefined ? result : raises.then(() => result);
   }
 
   /** It reads the size after the wait, because the file may have been cut meanwhile. */
-  async #send(ino: InodeNumber, known: Known): Promise<void> {
-    const { vfs, invalidator } = this.#parts;
+  async #send(ino: InodeNumber, wantedBytes: number): Promise<void> {
+    const [{ vfs, invalidator }, raise] = [this.#parts, { ino, sizeBytes: wantedBytes }];
+    this.#waiting.add(raise);
     await Promise.all(this.#inTheWay(ino));
-    const uncovers = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && this.lastPages.areHidden(ino, known.sizeBytesMin);
+    const uncovers = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && this.lastPages.areHidden(ino, raise.sizeBytes);
     if (uncovers && !this.#mayBeMisplaced(ino)) await this.lastPages.passWrites(ino).then(() => Promise.all(this.#inTheWay(ino)));
-    const sizeNow = (): number => Math.min(known.sizeBytesMin, this.#known.get(ino)?.sizeBytesMin ?? Infinity);
-    const sizeBytes = sizeNow();
+    this.#waiting.delete(raise);
+    const { sizeBytes } = raise;
     if (sizeBytes === 0) return;
     if (this.#mayBeMisplaced(ino)) {
       this.#raisedLate.add(ino);
       await invalidator.passWrites(ino, { kind: "size", ino, sizeBytes });
     } else await this.#sendNow(ino, sizeBytes, uncovers);
-    this.lastPages.raised(ino, sizeNow());
+    this.lastPages.raised(ino, Math.min(sizeBytes, this.#known.get(ino)?.sizeBytesMin ?? 0));
   }
 
   /** Then an append must not trust the offset of the kernel. */
   mayBeTooLarge(ino: InodeNumber): boolean {
     return this.#raisedLate.size > 0 && this.#raisedLate.has(ino);
+  }
+
+  /**
+   * The file ends here now. A reply with attributes does not show that, because it may have waited.
+   */
+  endsAt(ino: InodeNumber, sizeBytes: number): void {
+    if (this.#waiting.size > 0)
+      for (const raise of this.#waiting) if (raise.ino === ino) raise.sizeBytes = Math.min(raise.sizeBytes, sizeBytes);
+    this.told(ino, sizeBytes);
   }
 
   /** The kernel may take this size from a reply. */

@@ -76,7 +76,7 @@ function setAttributes(context: Context, request: Request): void {
     change = { ...change, handle: request.u64(8) };
   }
   let result = context.vfs.setAttributes(request.ino, change, caller);
-  if (change.sizeBytes !== undefined) result = context.sizes.afterCut(request.ino, result);
+  if (change.sizeBytes !== undefined) result = context.sizes.afterCut(request.ino, change.sizeBytes, result);
   else if (!context.hasWritebackCache) result = context.sizes.whenKnownUnderLock(result, request.pid);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, null);
 }

@@ -58,7 +58,7 @@ function open(context: Context, request: Request): void {
   const killSetId = (request.u32(4) & openKillSetId) !== 0;
   let file = context.vfs.open(ino, vfsFlags(context, flags), caller);
   if (killSetId) file = killSetIdThen(context, file, ino, caller);
-  if ((flags & openFlag.truncate) !== 0) file = context.sizes.afterCut(ino, file);
+  if ((flags & openFlag.truncate) !== 0) file = context.sizes.afterCut(ino, 0, file);
   const reply: ReplyWith<OpenFile> = (replies, low, upper, opened) => {
     if ((flags & openFlag.truncate) !== 0) context.sizes.told(ino, 0);
     replies.file(low, upper, opened, replyFlags(context, opened, flags, pid), "file");
@@ -120,7 +120,8 @@ function read(context: Context, request: Request): void {
   const result = context.vfs.read(request.u64(0), offsetBytes, length, wait);
   const { ino } = request;
   const reply: ReplyWith<ReadResult> = (replies, low, upper, data) => {
-    if (data.lengthBytes < length) context.sizes.told(ino, offsetBytes + data.lengthBytes);
+    // Only a read for the page cache keeps its lease until here.
+    if (data.lengthBytes < length) context.sizes[wait.isDirect ? "told" : "endsAt"](ino, offsetBytes + data.lengthBytes);
     replies.data(low, upper, data, length);
   };
   context.answer(request, result, reply, undoRead, wait);
