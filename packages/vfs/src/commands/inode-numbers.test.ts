@@ -165,3 +165,25 @@ test("a mount that fills one shard after the other waits only in the first of th
   }
   expect([shards.size, waitsAt]).toEqual([5, [0, 256]]);
 });
+
+test.each([
+  // The round passes the shard of the parent once.
+  [600, 100_000, 39],
+  [600, 100, 17],
+  [50, 100_000, 1],
+])("of 40 siblings with %d files of %d bytes, %d leave the shard of their parent", async (fileCount, sizeBytes, awayCount) => {
+  const { numbers } = opened(100_000, { shardCount: 64, isScattered: false });
+  numbers.addSlots(Array.from({ length: 64 }, (_, shard) => fresh(64 + shard)));
+  for (let shard = 0; shard < 64; shard++) await numbers.refill(shard);
+  const made = (kind: NewPlace["kind"], parent: InodeNumber): InodeNumber => {
+    const ino = numbers.peek({ ...place(kind, parent), above: () => inodeNumber(4, 77) });
+    numbers.take(ino);
+    return ino;
+  };
+  const shards = Array.from({ length: 44 }, () => {
+    const directory = made("directory", inodeNumber(5, 77));
+    for (let count = 0; count < fileCount; count++) numbers.fills.noteBytes(shardOf(made("file", directory), 64), sizeBytes);
+    return shardOf(directory, 64);
+  });
+  expect(shards.slice(4).filter((shard) => shard !== 77 % 64).length).toBe(awayCount);
+});

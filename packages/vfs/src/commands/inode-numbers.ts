@@ -198,7 +198,7 @@ export class InodeNumbers {
     if (range.next === range.end) numbers.ranges.shift();
     if (numbers.left * 2 < numbers.lastRangeCount) this.#askAhead(shard);
     if (this.#peekedFull !== null && shard !== this.#peekedFull) {
-      this.fills.noteLeft(this.#peekedFull);
+      this.fills.noteLeft(this.#peekedFull, shard);
       this.#askForShare(shard);
     } else if (this.fills.isHalfFull(shard)) this.#askForShare(this.#dueShard(() => this.#firstAway ?? shard));
     this.fills.noteInode(shard);

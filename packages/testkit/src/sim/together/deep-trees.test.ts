@@ -28,12 +28,12 @@ async function open(serverCount = 6) {
   return { bed, shell, shardAt, fill, home: await bed.run(() => shardAt("a/b")) };
 }
 
-test("a small tree stays together, and a shard sends one directory away for each 2,048 inodes", async () => {
+test("a small tree stays together, and after 2,048 inodes large directories go to other shards", async () => {
   const { fill, home } = await open();
   const shards: number[] = [];
   for (let at = 0; at < 8; at++) shards.push(await fill(`a/b/job/${at}`, 700));
-  expect(shards.map((shard) => shard === home)).toEqual([true, true, true, false, true, true, true, false]);
-  expect(new Set(shards).size).toBe(3);
+  expect(shards.map((shard) => shard === home)).toEqual([true, true, true, false, true, false, true, false]);
+  expect(new Set(shards).size).toBe(4);
 });
 
 test("a MiB counts as an inode", async () => {
