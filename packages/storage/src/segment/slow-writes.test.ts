@@ -5,7 +5,7 @@ import { SlowWrites, whenStragglersAreLate } from "./slow-writes.ts";
 import { StoreDrives } from "./store-drives.ts";
 
 /** The time at which they are late, if the process stands still until `pausedMs`. */
-function lateAtMs(mostMs: number, pausedMs: number): number | null {
+function lateAtMs(mostMs: number, pausedMs: number, usualMs = 0): number | null {
   const timers: { dueMs: number; call: () => void }[] = [];
   let nowMs = 0;
   let lateMs: number | null = null;
@@ -13,7 +13,7 @@ function lateAtMs(mostMs: number, pausedMs: number): number | null {
     timers.push({ dueMs: nowMs + delayMs, call });
     return () => undefined;
   };
-  whenStragglersAreLate({ after }, mostMs, () => (lateMs = nowMs));
+  whenStragglersAreLate({ after }, { mostMs, usualMs, hasDisk: false }, () => (lateMs = nowMs));
   for (const { dueMs, call } of timers) {
     nowMs = Math.max(dueMs, pausedMs);
     call();
@@ -23,6 +23,10 @@ function lateAtMs(mostMs: number, pausedMs: number): number | null {
 
 test("stragglers get 300 ms, or four times as long as the others", () => {
   expect([lateAtMs(1, 0), lateAtMs(200, 0)]).toEqual([300, 800]);
+});
+
+test("on busy servers they get twice what most nodes have needed lately", () => {
+  expect(lateAtMs(1, 0, 500)).toBe(1_000);
 });
 
 test("after a pause of this process, their answers are heard first", () => {

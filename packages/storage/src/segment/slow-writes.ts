@@ -15,7 +15,10 @@ import { blockBytes } from "./fragment-source.ts";
 import type { StoreDrives } from "./store-drives.ts";
 
 export interface SlowWritesParts {
-  readonly drives: Pick<StoreDrives, "drive" | "slow" | "trySetSlow" | "setFast" | "free" | "termOf" | "isDiskBesideSsds">;
+  readonly drives: Pick<
+    StoreDrives,
+    "drive" | "slow" | "trySetSlow" | "setFast" | "free" | "termOf" | "isDiskBesideSsds" | "noteStored" | "usualDelay"
+  >;
   readonly pool: BufferPool;
   readonly clock: Pick<Clock, "after" | "monotonicMs">;
   readonly logger: Logger;
@@ -40,12 +43,22 @@ const fastProbeMs = 150;
 /** A hard disk beside SSDs gets so many times these limits. */
 const diskTimes = 4;
 
+export interface StragglerTimes {
+  /** What most fragments of this segment have taken. */
+  readonly mostMs: number;
+  /** See `UsualDelay`. */
+  readonly usualMs: number;
+  readonly hasDisk: boolean;
+}
+
 /**
- * Calls back when the last fragments of a segment are late, after most have taken `mostMs`. It
- * waits in steps: a pause of this process uses up only one, and then the answers are heard.
+ * Calls back when the last fragments of a segment are late. It waits in steps: a pause of this
+ * process uses up only one, and then the answers are heard.
  */
-export function whenStragglersAreLate(clock: Pick<Clock, "after">, mostMs: number, onLate: () => void, hasDisk = false): () => void {
-  const stepMs = Math.ceil(Math.max(((hasDisk ? diskTimes : 1) * patienceMsMin) / patienceInMedians, mostMs));
+export function whenStragglersAreLate(clock: Pick<Clock, "after">, times: StragglerTimes, onLate: () => void): () => void {
+  const { mostMs, usualMs, hasDisk } = times;
+  const patienceMs = Math.max((hasDisk ? diskTimes : 1) * patienceMsMin, 2 * usualMs);
+  const stepMs = Math.ceil(Math.max(patienceMs / patienceInMedians, mostMs));
   let stepCount = 0;
   const step = (): void => {
     if (++stepCount === patienceInMedians) onLate();
@@ -82,9 +95,13 @@ export class SlowWrites {
     const hasDisk = (): boolean => [...open].some(({ target }) => drives.isDiskBesideSsds(target?.index ?? -1));
     const watched = placing.map(async (one, at) => {
       const place = await one;
+      const nowMs = clock.monotonicMs();
+      const mostMs = nowMs - beganMs;
+      drives.noteStored(writes[at]?.target?.index ?? -1, mostMs, nowMs);
       open.delete(writes[at] as FragmentWrite);
       if (open.size === 0) cancel?.();
-      else if (open.size < writes.length / 2) cancel ??= whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, overdue, hasDisk());
+      else if (open.size < writes.length / 2)
+        cancel ??= whenStragglersAreLate(clock, { mostMs, usualMs: drives.usualDelay.ms(nowMs), hasDisk: hasDisk() }, overdue);
       return place;
     });
     Promise.all(watched).then(resolve, reject);
@@ -125,7 +142,8 @@ export class SlowWrites {
       const place = await drives.drive(index)?.store(page.fill(0), false, drives.termOf(null));
       const tookMs = clock.monotonicMs() - beganMs;
       if (place !== undefined) await drives.free(place, 0, null);
-      return tookMs <= fastProbeMs * (drives.isDiskBesideSsds(index) ? diskTimes : 1);
+      const limitMs = fastProbeMs * (drives.isDiskBesideSsds(index) ? diskTimes : 1);
+      return tookMs <= Math.max(limitMs, drives.usualDelay.ms(clock.monotonicMs()) / 2);
     } finally {
       pool.give(page);
     }

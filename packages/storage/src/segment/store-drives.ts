@@ -13,6 +13,7 @@ import type { Layout } from "./placement.ts";
 import { Planner } from "./planner.ts";
 import type { PlannedDrive, PlannedSegment } from "./planner.ts";
 import type { ShardTerm } from "./shard-fences.ts";
+import { UsualDelay } from "./usual-delay.ts";
 
 export type TableDrive = Omit<PlannedDrive, "presence">;
 
@@ -41,8 +42,10 @@ function joinNeighbours(fragments: readonly PlacedFragment[]): PlacedFragment[] 
 }
 
 export class StoreDrives {
+  readonly usualDelay: UsualDelay = new UsualDelay();
   readonly #drives = new Map<number, FragmentDrive>();
   #table: readonly TableDrive[] = [];
+  #nodes: ReadonlyMap<number, number> = new Map();
   #planned: { readonly planner: Planner; readonly seen: readonly (readonly [FragmentDrive, DrivePresence])[] } | null = null;
   /** By drive: the places that became free while it did not answer. */
   readonly #owed = new Map<number, Parameters<StoreDrives["free"]>[]>();
@@ -84,6 +87,7 @@ export class StoreDrives {
   setTable(table: readonly TableDrive[]): void {
     if (JSON.stringify(table) === JSON.stringify(this.#table)) return;
     this.#table = table;
+    this.#nodes = new Map(table.map(({ index, node }) => [index, node]));
     this.disks = new Set(table.filter(({ driveClass }) => mayBeDisk(driveClass)).map(({ index }) => index));
     this.#planned = null;
     for (const drive of this.#owed.keys()) if (!table.some(({ index }) => index === drive)) this.#owed.delete(drive);
@@ -118,6 +122,12 @@ export class StoreDrives {
   /** Such a drive is much slower than others while it is healthy. */
   isDiskBesideSsds(drive: number): boolean {
     return this.disks.has(drive) && this.disks.size < this.#table.length;
+  }
+
+  /** A drive has stored a fragment for which a writer waits. */
+  noteStored(drive: number, tookMs: number, nowMs: number): void {
+    const node = this.#nodes.get(drive);
+    if (node !== undefined && !this.isDiskBesideSsds(drive)) this.usualDelay.note(node, tookMs, nowMs);
   }
 
   /** Drives that new segments avoid, because they have held up writes. */

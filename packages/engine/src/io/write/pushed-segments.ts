@@ -145,11 +145,14 @@ export class PushedSegments implements MountSegments {
     const beganMs = clock.monotonicMs();
     const cancels = [clock.after(2 * pushWaitMs, giveUp)];
     let storedCount = 0;
-    const counted = storing.map(async (one) => {
+    const counted = storing.map(async (one, at) => {
       const receipt = await one;
+      const nowMs = clock.monotonicMs();
+      const mostMs = nowMs - beganMs;
+      store.noteStored(drives[at]?.index ?? -1, mostMs, nowMs);
       // A single server would wait for the same drive again.
       if (++storedCount > storing.length / 2 && cancels.length === 1 && !this.#parts.isSingle())
-        cancels.push(whenStragglersAreLate(clock, clock.monotonicMs() - beganMs, giveUp, hasDisk));
+        cancels.push(whenStragglersAreLate(clock, { mostMs, usualMs: store.usualDelay.ms(nowMs), hasDisk }, giveUp));
       return receipt;
     });
     Promise.all(counted).then(resolve, reject);
