@@ -57,6 +57,6 @@ mount) mount_it ;;
 remount) inside "$cfs" umount "$MNT" >/dev/null; [ -z "${SNAPSHOTS:-}" ] || snapshot "at$(date +%s%N)"; mount_it ;;
 lose)
   kill_server $((NODES == 1 ? 1 : 3)); rm -r "$DIR/d3"
-  [ "$NODES" != 1 ] || { serve 1 start --degraded $(printf -- "--data $DIR/d%s " 1 2 4 5 6) --listen "$address"; wait_for '4+2'; } ;;
+  [ "$NODES" != 1 ] || { serve 1 start --degraded $(printf -- "--data $DIR/d%s " 1 2 4 5 6) --listen "$address"; wait_for '3+2'; } ;;
 stop) stop_all; [ -z "${MEMORY_MIB:-}" ] || rmdir "$groups".* ;;
 esac
