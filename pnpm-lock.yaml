@@ -660,6 +660,33 @@ importers:
         specifier: 3.7.1
         version: 3.7.1(supports-color@5.5.0)
 
+  packages/origin:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/engine':
+        specifier: workspace:*
+        version: link:../engine
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+
   packages/pool:
     dependencies:
       '@cfs/api':
@@ -809,6 +836,9 @@ importers:
       '@cfs/notices':
         specifier: workspace:*
         version: link:../notices
+      '@cfs/origin':
+        specifier: workspace:*
+        version: link:../origin
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication

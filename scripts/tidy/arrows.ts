@@ -33,6 +33,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   drives: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "disks", "session"],
   engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],
   tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "engine"],
+  origin: ["core", "object-store", "namespace", "storage", "rpc", "api", "session", "engine"],
   catalog: ["core", "namespace", "rpc", "api", "engine"],
   cluster: ["core", "native", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
   server: [
@@ -51,6 +52,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "engine",
     "traces",
     "tier",
+    "origin",
     "catalog",
     "notices",
     "client",

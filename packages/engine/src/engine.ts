@@ -69,6 +69,7 @@ import { Trash } from "./features/trash/trash.ts";
 import { Trees } from "./features/trees/trees.ts";
 import { addEngineWorkers } from "./engine-workers.ts";
 import type { EngineWorkers } from "./engine-workers.ts";
+import type { OriginHooks } from "./io/origin-hooks.ts";
 import { WorkerGuard } from "./shards/workers/worker-guard.ts";
 import type { Worker } from "./shards/workers/worker.ts";
 import { Workers } from "./shards/workers/workers.ts";
@@ -119,6 +120,7 @@ export class Engine implements NodeEngine {
   readonly work: WorkView;
   /** Null without an S3 tier. */
   tier: TierHooks | null = null;
+  origin: OriginHooks | null = null;
 
   // The features, for the admin calls.
   readonly inspection: Inspection;
@@ -229,6 +231,7 @@ export class Engine implements NodeEngine {
       unnamed,
       availableBytes: () => this.capacity.availableBytes,
       capacity: this.capacity,
+      origin: () => this.origin,
       canEvict: () => (this.tier?.creditBytes() ?? 0) > 0,
       heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
       isHeld: (segment) => this.tier?.needs(segment) === true,

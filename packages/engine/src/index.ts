@@ -31,6 +31,8 @@ export { lowerOf } from "./upkeep/repair/layout-tally.ts";
 export { pathEntriesMax, PathSearch } from "./shards/views/path-search.ts";
 export type { FoundPath } from "./shards/views/path-search.ts";
 export { ReadPath } from "./io/read/read-path.ts";
+export type { OriginHooks } from "./io/origin-hooks.ts";
+export { pieceOverheadBytes } from "./io/write/segment-writer.ts";
 export type { FileRange } from "./io/read/read-path.ts";
 export { freeShareMin } from "./upkeep/reclaim/compactor.ts";
 export { agesMax } from "./features/reduce/cold-cursors.ts";

@@ -24,6 +24,7 @@ import type { Overview } from "./features/status/overview.ts";
 import type { Trash } from "./features/trash/trash.ts";
 import type { Trees } from "./features/trees/trees.ts";
 import type { Front } from "./front/front.ts";
+import type { OriginHooks } from "./io/origin-hooks.ts";
 import type { DataCost } from "./io/placement/data-cost.ts";
 import type { DriveTable } from "./io/placement/drive-table.ts";
 import type { Goals } from "./io/placement/goals.ts";
@@ -64,6 +65,8 @@ interface PortTable {
   readonly work: WorkView;
   /** Null without an S3 tier. */
   tier: TierHooks | null;
+  /** Null in a node that reads no buckets. */
+  origin: OriginHooks | null;
 
   // The features, for the admin calls.
   readonly inspection: Inspection;

@@ -47,6 +47,7 @@ import { Repairer } from "./upkeep/repair/repairer.ts";
 import type { NodeLog } from "./shards/node-log.ts";
 import type { Shards } from "./shards/shards.ts";
 import { VersionSweeper } from "./features/snapshots/version-sweeper.ts";
+import type { OriginHooks } from "./io/origin-hooks.ts";
 import type { Worker } from "./shards/workers/worker.ts";
 import { PushedSegments } from "./io/write/pushed-segments.ts";
 import { SegmentWriter } from "./io/write/segment-writer.ts";
@@ -81,6 +82,7 @@ export interface UpkeepPorts extends Pick<ReclaimerParts, "heirOf" | "isHeld"> {
   readonly unnamed: UnnamedSegments;
   readonly availableBytes: () => number;
   readonly capacity: Capacity;
+  readonly origin: () => OriginHooks | null;
   readonly canEvict: () => boolean;
   readonly healerCount: () => number;
   readonly workers: () => Readonly<
@@ -101,6 +103,7 @@ export interface SegmentWorkOptions {
 /** Figures, and ways to hurry the packer and the compactor. */
 export interface WorkView {
   readonly unnamed: Pick<UnnamedSegments, "whilePlacing">;
+  readonly writer: Pick<SegmentWriter, "rawBytesMax" | "write">;
   readonly packQueue: Pick<PackQueue, "bytes" | "length">;
   readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
   readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow" | "compact">;
@@ -161,7 +164,7 @@ export class SegmentWork implements WorkView {
     this.#parts = parts;
     this.#rate = new RateLimit(clock, () => (rebuildBytesPerSecond * store.nodeCount) / parts.healerCount());
 
-    this.reads = new ReadPath({ shards, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
+    this.reads = new ReadPath({ shards, store, packer, pool, origin: parts.origin, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = (this.unnamed = parts.unnamed);
     const goals = (this.goals = new Goals({ shards, store, clock }));

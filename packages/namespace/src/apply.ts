@@ -46,6 +46,7 @@ import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
+import { changeOrigin } from "./origins/change-origin.ts";
 import { fail } from "./outcome.ts";
 import { changeQuotas } from "./quotas/change-quotas.ts";
 import { changeSnapshots } from "./snapshots/change-snapshots.ts";
@@ -63,7 +64,7 @@ export function applyCommand(state: State, command: Command, context: ApplyConte
     case "makeNode":
       return makeNode(state, command, context);
     case "link":
-      return link(state, command);
+      return link(state, command, context);
     case "unlink":
       return unlink(state, command, context);
     case "rename":
@@ -167,6 +168,8 @@ function applyServiceChange(state: State, command: Extract<Command, { readonly t
       return changeTrust(state, command);
     case "changeTier":
       return changeTier(state, command);
+    case "changeOrigin":
+      return changeOrigin(state, command);
     case "changeKeep":
       return changeKeep(state, command);
     case "changeSnapshots":

@@ -20,6 +20,7 @@ import type { CompareReplicas } from "./state/comparison.ts";
 import type { Group } from "./format/group-format.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
+import type { ChangeOrigin } from "./origins/origin-records.ts";
 import type { ChangeQuotas } from "./quotas/quota-records.ts";
 import type { Reclaim } from "./references/reference-format.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
@@ -477,6 +478,7 @@ export type Command =
   | SetNode
   | ChangeTier
   | ChangeKeep
+  | ChangeOrigin
   | ChangeSnapshots
   | ChangeTrash
   | ChangeFeed

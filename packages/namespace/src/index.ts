@@ -98,6 +98,7 @@ export {
   rulesWithTraces,
   rulesWithWasteLists,
   rulesWithDerivedKeys,
+  rulesWithOrigins,
   rulesWithRestoreJobs,
   rulesWithShrink,
   rulesWithTrashShrink,
@@ -316,3 +317,7 @@ export { rulesWithCatchUp, rulesWithFullCharges, rulesWithSixLeaders, rulesWithV
 export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDraftOfFile, stashName } from "./drafts/draft-rules.ts";
 export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";
 export { withoutReap } from "./operations/link-unlink.ts";
+export { hasOrigin, isFromBucket, isOriginTop, isUnlisted, originName, shownAllocatedBytes } from "./origins/origin-marks.ts";
+export { evictedBytesMax, noOriginSums, originItemsMax, skippedKeysMax } from "./origins/origin-records.ts";
+export type { ImportedFile, OriginChange, OriginMark, OriginRange, OriginSums, RemovedFile, SkippedKeys } from "./origins/origin-records.ts";
+export { bytesOfRanges, originMarkOf } from "./origins/origin-state.ts";

@@ -141,6 +141,8 @@ export const rulesWithViewFacts: number = 11;
 export const rulesWithJoinedReaps: number = 12;
 /** The first version in which a mount packs many files into one segment. */
 export const rulesWithGroups: number = 12;
+/** The first version in which a directory can show a bucket. */
+export const rulesWithOrigins: number = 12;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -1,7 +1,8 @@
 /** Objects by key: one port, with S3, a directory and memory behind it. */
+export { Breaker } from "./breaker.ts";
 export { DirectoryStore } from "./directory-store.ts";
 export { MemoryStore } from "./memory-store.ts";
 export type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
 export { statusOf } from "./s3-error.ts";
-export { S3Store } from "./s3-store.ts";
+export { bodyOf, S3Store } from "./s3-store.ts";
 export type { S3StoreOptions } from "./s3-store.ts";

@@ -44,7 +44,7 @@ async function md5Of(bytes: Uint8Array): Promise<Buffer> {
 }
 
 /** The SDK would copy the bytes twice. */
-async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<Uint8Array> {
+export async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<Uint8Array> {
   if (lengthBytes === undefined) return new Uint8Array(Buffer.concat(await body.toArray()));
   const bytes = new Uint8Array(Buffer.allocUnsafeSlow(lengthBytes).buffer);
   let at = 0;

@@ -11,6 +11,7 @@ import { openEngine, shownName } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeEngine, Ports } from "@cfs/engine";
 import { outlinesOf } from "@cfs/notices";
 import type { TargetOutline } from "@cfs/notices";
+import { OriginHost } from "@cfs/origin";
 import type { ConflictReport } from "@cfs/session/server";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
@@ -20,7 +21,7 @@ import { Webhooks } from "./feed/webhooks.ts";
 import { scrubDamageEvent } from "./insight/action-events.ts";
 import { AuditedLocks } from "./trust/audited-locks.ts";
 
-type NodeServiceParts = Omit<ServiceParts, "engine" | "tier" | "webhooks" | "keeper">;
+type NodeServiceParts = Omit<ServiceParts, "engine" | "tier" | "origins" | "webhooks" | "keeper">;
 
 const rebuildTimeoutMs = 30_000;
 const verifyTimeoutMs = 30_000;
@@ -58,6 +59,8 @@ export async function openNodeService(parts: NodeServiceParts, options: ServiceO
   const noticeTargets = (): TargetOutline[] => outlinesOf(parts.notices.notifier.book);
   const tier = new TierHost({ ...parts, engine, clusterId, startedMs: options.startedMs, pool: parts.io.pool, ...scratch, noticeTargets });
   atStop("the S3 tier", () => tier.close());
+  const origins = new OriginHost({ engine, clusterId, tier: () => tier.settings, clock, random: parts.random, logger });
+  atStop("origins", () => origins.close());
   const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
   // They end first, because the other parts wait for them.
@@ -70,7 +73,7 @@ export async function openNodeService(parts: NodeServiceParts, options: ServiceO
       await tier.start();
       shards.team.mustLast();
       if (keeper !== null) webhooks.start();
-      return openService({ ...parts, engine: pinned, shards, tier, webhooks, keeper }, options);
+      return openService({ ...parts, engine: pinned, shards, tier, origins, webhooks, keeper }, options);
     },
     close: () => rest.disposeAsync(),
   };

@@ -22,6 +22,7 @@ import type { NodeCallsParts, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
 import { FileLayouts } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeEngine, NodeLog, Ports, Replicas, Shards, ShardsOptions } from "@cfs/engine";
+import type { OriginHost } from "@cfs/origin";
 import type { TierHost } from "@cfs/tier";
 import type { NodeParts } from "./node-parts.ts";
 import { confinedToTenants } from "./trust/tenant-confinement.ts";
@@ -82,6 +83,7 @@ export interface ServiceParts extends Omit<NodeParts, "store" | "driveClock" | "
   readonly fatal: () => string | null;
   readonly engine: Awaited<ReturnType<NodeEngine["serve"]>>;
   readonly tier: TierHost;
+  readonly origins: OriginHost;
   readonly webhooks: Webhooks;
 }
 

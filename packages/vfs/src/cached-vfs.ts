@@ -44,7 +44,7 @@ import type {
 import { VfsAssembly } from "./vfs-assembly.ts";
 
 export class CachedVfs extends VfsAssembly implements GuardedVfs {
-  readonly sorted: SortedListing = sortedListing(this, this.remote);
+  readonly sorted: SortedListing = sortedListing(this, this.remote, this.listing);
   #closing: Promise<void> | null = null;
 
   get root(): InodeNumber {
@@ -160,6 +160,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     this.load.counting?.reading(caller ?? file.caller, file.ino, result);
     if (!(result instanceof Promise)) return result;
     this.permits.offer(file);
+    result.catch(() => this.entries.origins.doubt(file.ino));
     return result.then((read) => {
       if (suspensionCount === this.late.suspensionCount && !this.locks.isLost(file)) return read;
       // It has the new bytes, but ends at the size from before the suspension, or lacks its lock.

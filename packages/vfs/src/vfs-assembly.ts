@@ -8,6 +8,7 @@ import { Pacer } from "./backlog/pacer.ts";
 import { freeingShape, SendWindow } from "./backlog/send-window.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
+import { OriginLooks } from "./cache/origin-looks.ts";
 import { PartialState } from "./cache/partial-state.ts";
 import { RecentStatistics } from "./cache/recent-statistics.ts";
 import type { CachedVfsParts } from "./cached-vfs-parts.ts";
@@ -105,7 +106,8 @@ export abstract class VfsAssembly {
       forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),
     }));
     const lazyAtimes = (this.lazyAtimes = new LazyAtimes(clock));
-    const entries = (this.entries = new Entries({ clock, leases, lazyAtimes }, options));
+    const origins = new OriginLooks({ remote, clock, state: () => this.state });
+    const entries = (this.entries = new Entries({ clock, leases, lazyAtimes, origins }, options));
     const windows = {
       window: parts.isShared === true ? new SendWindow(clock) : null,
       freeingWindow: new SendWindow(clock, freeingShape),

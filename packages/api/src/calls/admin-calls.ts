@@ -12,6 +12,7 @@ import { fleetCalls } from "./fleet-calls.ts";
 import { noticeCalls } from "./notice-calls.ts";
 import { kmsCalls } from "./kms-calls.ts";
 import { siteCalls } from "./site-calls.ts";
+import { originCalls } from "./origin-calls.ts";
 import { storeCalls } from "./store-calls.ts";
 import { tierCalls } from "./tier-calls.ts";
 import { hidden, withoutPath } from "./hidden-names.ts";
@@ -84,6 +85,7 @@ export const adminCalls: AdminCalls = {
   ...noticeCalls,
   ...diskCalls,
   ...siteCalls,
+  ...originCalls,
   ...storeCalls,
   ...tierCalls,
   status: { role: "enrolled", viewed: viewedStatus, ...reading, isPolled: true, isInDashboard: true, timeoutMs: quickMs },

@@ -23,7 +23,7 @@ export interface SessionPortsParts extends Pick<SegmentWorkParts, "directReads">
   readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
 }
 
-type Questions = "endSession" | "borrowCounts" | "findPath" | "findSnapshots" | "findStep" | "holdView" | "watch" | "trash" | "quotas";
+type Questions = "endSession" | "borrowCounts" | "findPath" | "findSnapshots" | "findStep" | "holdView" | "lookAtOrigin" | "watch" | "trash" | "quotas";
 
 /** A mount that ends waits for its requests, so they are short. */
 const watchWaitMs = 1_000;
@@ -72,6 +72,8 @@ function questionsOf({ engine, work }: SessionPortsParts, front: Pick<Front, "in
       atCoordinator(() => (tenant === undefined ? folders.of(directory) : folders.ofTenant(directory, tenant, shards.first.state))),
     findStep: (cut, directory) => front.insist(() => folders.stepAt(cut, directory)),
     holdView: (cut) => front.insist(async () => snapshots.holds.answered(cut)),
+    lookAtOrigin: (ino, name) =>
+      front.insist(() => engine.origin?.look(ino, name) ?? Promise.reject(new CfsError("IO", "this server reads no buckets"))),
     watch: (query) => atCoordinator(() => feed.watch(query, { waitMs: watchWaitMs })),
     trash: {
       answer: (query) => atCoordinator(() => trash.answer(query)),

@@ -12,6 +12,7 @@ import type { ErrorCode } from "@cfs/core";
 import type { SetFlags } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { inodeFlag } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
@@ -37,6 +38,7 @@ export function isSealed({ flags }: Pick<Inode, "flags">): boolean {
 
 function flagsError(inode: Inode, { flags, caller }: SetFlags): ErrorCode | null {
   if (inode.kind !== "file" && inode.kind !== "directory") return "NOT_SUPPORTED";
+  if (hasOrigin(inode)) return "READ_ONLY";
   if (!isOwnerOrPrivileged(inode, caller)) return "NOT_PERMITTED";
   if (isRetained(inode)) return "NOT_PERMITTED";
   const changed = inode.flags ^ flags;

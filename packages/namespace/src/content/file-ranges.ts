@@ -12,13 +12,16 @@ import type { ContentState, RegionReader } from "../state/state.ts";
 import type { Accounts } from "./accounting.ts";
 import { cutExtent, extentEnd, firstEndingAfter, reservedSource, shiftSource, spliceExtents } from "./extents.ts";
 
-/** A stretch of a file: where its bytes are, or that there are none. */
+/** A stretch of a file: where its bytes are, or that there are none. "origin": in its bucket. */
 export interface Piece {
   /** From the start of the file. */
   readonly offsetBytes: number;
   readonly lengthBytes: number;
-  readonly source: ExtentSource | { readonly kind: "hole" };
+  readonly source: ExtentSource | { readonly kind: "hole" } | { readonly kind: "origin" };
 }
+
+/** As the regions have it. Only `locate` knows what a hole means. */
+type StoredPiece = Piece & { readonly source: ExtentSource | { readonly kind: "hole" } };
 
 /** A visit often ends early, so it lists only so many regions at a time. */
 const regionsPerList = 64;
@@ -160,8 +163,8 @@ export function visitExtents(
 }
 
 /** All of [begin, end) in order, without a gap; holes are pieces too. */
-export function piecesOf(content: RegionReader, ino: InodeNumber, begin: number, end: number): Piece[] {
-  const pieces: Piece[] = [];
+export function piecesOf(content: RegionReader, ino: InodeNumber, begin: number, end: number): StoredPiece[] {
+  const pieces: StoredPiece[] = [];
   let at = begin;
   visitExtents(content, ino, begin, end, (offsetBytes, { lengthBytes, source }) => {
     if (offsetBytes > at) pieces.push({ offsetBytes: at, lengthBytes: offsetBytes - at, source: { kind: "hole" } });

@@ -6,6 +6,7 @@ import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import type { CacheCapacity } from "../state/generations.ts";
 import { scanCache } from "../state/kv-scan.ts";
 import type { StoreParts } from "../state/kv-scan.ts";
@@ -63,7 +64,7 @@ export class DedupeState {
 
   /** The tenant in the fingerprints of the file. Null if the file is not deduplicated. */
   tenantOf(inode: Inode | null): Fingerprint["tenant"] | null {
-    if (inode?.tree === undefined || !this.wasEverSet || isCached(inode)) return null;
+    if (inode?.tree === undefined || !this.wasEverSet || isCached(inode) || hasOrigin(inode)) return null;
     const { isDeduped, tenant } = this.#parts.state.trees.reductionOf(inode.tree);
     return isDeduped ? tenant : null;
   }

@@ -20,6 +20,7 @@ import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot
 import { readChangeScreening, writeChangeScreening } from "../screening/screening-format.ts";
 import { readCompareReplicas, writeCompareReplicas } from "../state/comparison.ts";
 import { readStamp, writeStamp } from "../content/stamps.ts";
+import { readChangeOrigin, writeChangeOrigin } from "../origins/origin-format.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import { readCrossing, readFlag, readTransactionId, writeCrossing, writeTransactionId } from "../transaction/transaction-format.ts";
 import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
@@ -89,6 +90,7 @@ const typeNumbers = {
   changeDedupe: 86,
   reclaim: 88,
   changeKeep: 90,
+  changeOrigin: 141,
   setSpreading: 97,
   recordHolders: 95,
 } as const;
@@ -259,6 +261,8 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeLedger(writer, command);
     case "changeRests":
       return writeChangeRests(writer, command);
+    case "changeOrigin":
+      return writeChangeOrigin(writer, command);
     case "changeKeep":
       return writeChangeKeep(writer, command);
     case "changeSnapshots":
@@ -292,6 +296,8 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeLedger(reader);
     case typeNumbers.changeRests:
       return readChangeRests(reader);
+    case typeNumbers.changeOrigin:
+      return readChangeOrigin(reader);
     case typeNumbers.changeKeep:
       return readChangeKeep(reader);
     case typeNumbers.changeSnapshots:

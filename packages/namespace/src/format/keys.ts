@@ -42,6 +42,7 @@
  *     R|4|run8             parcels with data of a run     v|1|kind1      result of a count
  *     v|2 to v|5           snapshots/ledger-format.ts     v|6, v|7       figures/move-log.ts
  *     v|8                  keep/cache-changes.ts
+ *     o|0, o|1|id8         origins: settings, sums        o|2, o|3 + id8|n8  fills, skipped keys
  *     b                    salt for segments without a stamp
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.

@@ -6,6 +6,7 @@
  * gets and loses its mark, and only while it is empty.
  */
 import type { ErrorCode } from "@cfs/core";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import type { Inode, Segment } from "../state/records.ts";
 
 /** The top of a cache has it, and all below. A mount that fetches it reports a use of the file. */
@@ -23,9 +24,9 @@ export function isKeptTop({ xattrNames }: Pick<Inode, "xattrNames">): boolean {
   return xattrNames.length > 0 && xattrNames.includes(topName);
 }
 
-/** No name leads into a cache or out of it. */
+/** No name leads into a cache or an origin, or out of one. */
 export function borderError(one: Inode, other: Inode): ErrorCode | null {
-  return isCached(one) === isCached(other) ? null : "CROSS_DEVICE";
+  return isCached(one) === isCached(other) && hasOrigin(one) === hasOrigin(other) ? null : "CROSS_DEVICE";
 }
 
 /** Only files of caches use the segment, so an S3 tier leaves it out. */

@@ -5,6 +5,7 @@
  * Invariant: this is the only command that weakens a lock. Only a server makes it, with the time of
  * its own clock, and a date goes only when that time has reached it.
  */
+import { hasOrigin } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithSnapshots } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
@@ -47,7 +48,7 @@ function markTop(state: State, { target, use }: KeepChange & { readonly kind: "t
   const inode = state.inode(target);
   if (inode === null || inode.nlink === 0) return fail("NOT_FOUND");
   if (inode.kind !== "directory") return fail("NOT_DIRECTORY");
-  if (isCached(inode) && !isKeptTop(inode)) return fail("INVALID");
+  if (hasOrigin(inode) || (isCached(inode) && !isKeptTop(inode))) return fail("INVALID");
   if (isCached(inode) !== (use === "cache") && inode.entryCount > 0) return fail("NOT_EMPTY");
   state.changeInode(inode);
   storeXattr(state, inode, topName, use === "none" ? null : markValue);

@@ -8,6 +8,7 @@
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { Moment, SetXattr } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithSnapshots } from "../rules-version.ts";
 import { inodeFlag } from "../state/records.ts";
@@ -64,7 +65,7 @@ export function lockOf(state: Pick<State, "xattr">, { ino, xattrNames }: Inode):
 
 export function lockError(inode: Inode): ErrorCode | null {
   if (inode.kind !== "file") return inode.kind === "directory" ? "IS_DIRECTORY" : "INVALID";
-  if (isCached(inode)) return "NOT_SUPPORTED";
+  if (isCached(inode) || hasOrigin(inode)) return "NOT_SUPPORTED";
   return inode.nlink === 0 ? "NOT_FOUND" : null;
 }
 

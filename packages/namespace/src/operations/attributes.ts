@@ -19,6 +19,7 @@ import {
 import type { Command, SetAttributes } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
+import { isFromBucket } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -92,6 +93,7 @@ function setRetained(state: State, inode: Inode, command: SetAttributes): Outcom
 export function setAttributes(state: State, command: SetAttributes): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
+  if (isFromBucket(inode)) return fail("READ_ONLY");
   if (isRetained(inode)) return setRetained(state, inode, command);
   const error = attributesError(state, inode, command);
   if (error !== null) return fail(error);

@@ -10,6 +10,7 @@ import type { CopyRange } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { piecesOf, placeRange, punchRange } from "../content/file-ranges.ts";
 import { fileChanged } from "../effects.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { locate } from "../state/queries.ts";
@@ -25,6 +26,8 @@ function copyError(source: Inode, target: Inode, command: CopyRange): ErrorCode 
   const { sourceOffsetBytes, targetOffsetBytes, lengthBytes } = command;
   const error = contentError(source, sourceOffsetBytes, 0) ?? changeError(target, targetOffsetBytes, lengthBytes);
   if (error !== null) return error;
+  // Its holes would become zeros.
+  if (hasOrigin(source)) return "CROSS_DEVICE";
   if (source.inlineBytes > 0 || target.inlineBytes > 0) return "INVALID";
   if (command.cut !== undefined)
     return lengthBytes > cloneBytesMax || sourceOffsetBytes + lengthBytes > source.sizeBytes ? "INVALID" : null;

@@ -18,7 +18,7 @@ export const grantCountMax = 1_000_000;
  */
 const keptGrantsMax = 128;
 
-function takeCounts(content: ContentState, superblock: Superblock, wanted: number): CountRange | null {
+export function takeCounts(content: ContentState, superblock: Superblock, wanted: number): CountRange | null {
   const { loan } = superblock;
   if (loan !== undefined && loan.begin < loan.end) {
     const end = Math.min(loan.begin + wanted, loan.end);

@@ -12,6 +12,7 @@ import { nameCame } from "../effects.ts";
 import { borderError, isKeptTop } from "../keep/cache-marks.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { nameError } from "../names/names.ts";
+import { originNameError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -27,13 +28,13 @@ export function removeError(state: State, parent: Inode, victim: Inode, caller: 
   return isKeptTop(victim) || victim.ino === discardsInode ? "BUSY" : null;
 }
 
-export function link(state: State, command: Link): Outcome {
+export function link(state: State, command: Link, context: ApplyContext): Outcome {
   const wrongName = nameError(command.name);
   if (wrongName !== null) return fail(wrongName);
   const inode = state.inode(command.ino);
   const parent = state.inode(command.parent);
   if (inode === null || parent === null) return fail("STALE_HANDLE");
-  const error = createError(state, parent, command) ?? borderError(inode, parent);
+  const error = createError(state, parent, command) ?? originNameError(context, parent, null) ?? borderError(inode, parent);
   if (error !== null) return fail(error);
   const isDirectory = inode.kind === "directory";
   // A removed directory is empty, so it closes no loop.
@@ -81,7 +82,7 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   if (dirent === null) return fail("NOT_FOUND");
   const victim = state.inode(dirent.ino);
   if (victim === null) return fail("CORRUPT");
-  const error = removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
+  const error = originNameError(context, parent, victim) ?? removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
   if (error !== null) return fail(error);
 
   state.setDirent(parent.ino, command.name, null);

@@ -13,11 +13,15 @@ import type { Caller, MakeNode, Moment, NameChange } from "../commands.ts";
 import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
+import { originMarkCodec } from "../origins/origin-format.ts";
+import { originName, originNameError, unlistedName } from "../origins/origin-marks.ts";
+import { originMarkOf } from "../origins/origin-state.ts";
 import { done, fail } from "../outcome.ts";
 import { recountXattrs } from "../quotas/charges.ts";
 import { newInode, type NewInode, noNames } from "../state/new-inode.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+import { storeXattr } from "../state/store-xattr.ts";
 import { touchContent, touchShared } from "./write.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
@@ -106,13 +110,14 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   if (wrongName !== null) return fail(wrongName);
   const parent = state.inode(command.parent);
   if (parent === null) return fail("STALE_HANDLE");
-  const error = createError(state, parent, command) ?? nodeError(command);
+  const error = createError(state, parent, command) ?? originNameError(context, parent, null) ?? nodeError(command);
   if (error !== null) return fail(error);
   if (kind === "directory" && parent.nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
   if (name === null && context.clientId === null) return fail("INVALID");
   if (!isFreshInode(state, ino, context)) return fail("INVALID");
   const hasDefault = kind !== "symlink" && parent.xattrNames.includes(defaultAclName);
   const defaultAcl = hasDefault ? state.xattr(parent.ino, defaultAclName) : null;
+  const above = kind === "directory" ? originMarkOf(state, parent) : null;
 
   const requested = requestedMode(command, parent);
   const umask = kind === "symlink" ? 0 : command.umask;
@@ -143,6 +148,10 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
   if (defaultAcl !== null) recountXattrs(state, inode);
+  if (above !== null) {
+    storeXattr(state, inode, originName, originMarkCodec.encode({ ...above, key: `${above.key}${name}/` }));
+    storeXattr(state, inode, unlistedName, markValue);
+  }
   if (name === null) {
     state.setOrphan(ino, context.clientId);
     return done;

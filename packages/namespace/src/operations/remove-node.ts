@@ -10,6 +10,7 @@ import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
 import { nameWent } from "../effects.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
+import { originMarkOf } from "../origins/origin-state.ts";
 import { done } from "../outcome.ts";
 import { chargedBytes } from "../quotas/charges.ts";
 import { lessen, sums } from "../state/counters.ts";
@@ -38,8 +39,10 @@ function dropContentOf(content: ContentState, inode: Inode): void {
 }
 
 export function destroyInode(state: State, inode: Inode): void {
-  for (const name of inode.xattrNames) state.setXattr(inode.ino, name, null);
   const content = state.contentOf(inode.ino);
+  const mark = content && originMarkOf(state, inode);
+  if (mark !== null) content?.origins.forget(inode, mark);
+  for (const name of inode.xattrNames) state.setXattr(inode.ino, name, null);
   if (content !== null) dropContentOf(content, inode);
   state.removeInode(inode);
 }

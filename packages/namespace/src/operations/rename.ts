@@ -13,6 +13,7 @@ import { nameCame, nameMoved } from "../effects.ts";
 import type { Parties } from "../effects.ts";
 import { borderError, isCached, isKeptTop } from "../keep/cache-marks.ts";
 import { nameError } from "../names/names.ts";
+import { originNameError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -78,7 +79,8 @@ function accessError(state: State, parties: Parties, command: Rename, context: A
   const { caller } = command;
   const isExchange = (command.flags & renameExchange) !== 0;
   const isCacheDiscard = isDiscard(parties, context) && isCached(moved) && isKeptTop(moved);
-  const fromError = borderError(parent, newParent) ?? removeError(state, parent, moved, caller);
+  const ofOrigin = originNameError(context, parent, moved) ?? originNameError(context, newParent, target);
+  const fromError = borderError(parent, newParent) ?? ofOrigin ?? removeError(state, parent, moved, caller);
   if (fromError !== null && !(fromError === "BUSY" && isCacheDiscard)) return fromError;
   if (target === null) {
     if (isImmutable(newParent)) return "NOT_PERMITTED";

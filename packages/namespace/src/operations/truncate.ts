@@ -8,6 +8,7 @@ import type { IntendTruncate } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropFrom } from "../content/file-ranges.ts";
 import { isRetained } from "../keep/retention.ts";
+import { isFromBucket } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -68,6 +69,7 @@ export function intendTruncate(state: State, { ino, sizeBytes }: IntendTruncate)
   if (content === null) return fail("INVALID");
   const inode = sizeBytes === null ? null : state.inode(ino);
   if (inode !== null && isRetained(inode)) return fail("NOT_PERMITTED");
+  if (inode !== null && isFromBucket(inode)) return fail("READ_ONLY");
   content.setTruncation(ino, sizeBytes);
   return done;
 }

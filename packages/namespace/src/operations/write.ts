@@ -13,6 +13,7 @@ import { placeRange } from "../content/file-ranges.ts";
 import { isPlaceable } from "../content/segments.ts";
 import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
+import { isFromBucket } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { ExtentSource, Inode } from "../state/records.ts";
@@ -72,6 +73,7 @@ export function contentError(inode: Inode, offsetBytes: number, lengthBytes: num
 
 /** As `contentError`, for a range that is about to change. */
 export function changeError(inode: Inode, offsetBytes: number, lengthBytes: number): ErrorCode | null {
+  if (isFromBucket(inode)) return "READ_ONLY";
   return isRetained(inode) ? "NOT_PERMITTED" : contentError(inode, offsetBytes, lengthBytes);
 }
 

@@ -13,6 +13,7 @@ import type { SetXattr } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
 import { xattrNameBytes } from "../format/keys.ts";
 import { isLockByClient, isOwnXattr, lockByClient } from "../keep/retention.ts";
+import { isFromBucket } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -115,6 +116,7 @@ function setAcl(state: State, inode: Inode, command: SetXattr): Outcome {
 export function setXattr(state: State, command: SetXattr): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
+  if (isFromBucket(inode)) return fail("READ_ONLY");
   if (isLockByClient(command)) return lockByClient(state, inode, command);
   if (isSealedFor(inode, command)) return fail("NOT_PERMITTED");
   if (command.name === accessAclName || command.name === defaultAclName) return setAcl(state, inode, command);

@@ -7,6 +7,7 @@
  */
 import { defaultAclName } from "../access/acl.ts";
 import type { SetXattr } from "../commands.ts";
+import { shownAllocatedBytes } from "../origins/origin-marks.ts";
 import { rulesWithFullCharges } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { State } from "../state/state.ts";
@@ -33,7 +34,9 @@ function totalOf(state: Values, { ino, xattrNames }: Inode): number {
   return xattrNames.reduce((sum, name) => sum + weightOf(name, state.xattr(ino, name)), 0);
 }
 
-export function chargedBytes({ allocatedBytes, xattrChargeBytes, kind, nlink }: Inode): number {
+export function chargedBytes(inode: Inode): number {
+  const { xattrChargeBytes, kind, nlink } = inode;
+  const allocatedBytes = shownAllocatedBytes(inode);
   if (xattrChargeBytes === undefined) return allocatedBytes;
   return allocatedBytes + xattrChargeBytes + (kind === "directory" ? 0 : Math.max(0, nlink - freeNames) * bytesPerName);
 }

@@ -11,6 +11,7 @@ import { corrupt, decodeDirent, decodeInode } from "../format/record-format.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
+import { isUnlisted } from "../origins/origin-marks.ts";
 import type { Dirent, Inode, Region } from "../state/records.ts";
 import type { ContentState, RegionReader, RegionSearch, State } from "../state/state.ts";
 import { regionOf } from "./region-versions.ts";
@@ -54,6 +55,8 @@ export class View implements ReadableState {
   inode(ino: InodeNumber): Inode | null {
     const inode = this.#read(keys.inodeKey(ino), decodeInode, () => this.#state.inode(ino));
     if (inode === null || (inode.born ?? 0) >= this.#cut) return null;
+    // Nobody may take it for empty without asking for its names, which is an error.
+    if (isUnlisted(inode)) return { ...inode, entryCount: inode.entryCount + 1 };
     return isCached(inode) ? { ...inode, entryCount: 0, nlink: 2 } : inode;
   }
 

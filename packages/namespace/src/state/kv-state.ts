@@ -57,6 +57,7 @@ import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Us
 import type { ContentState, RegionSearch, State } from "./state.ts";
 import { NotCached } from "./state.ts";
 import * as system from "../format/system-format.ts";
+import { OriginState } from "../origins/origin-state.ts";
 
 type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
 
@@ -81,6 +82,7 @@ export class KvState implements State, ContentState {
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
   readonly keep: KeepState;
+  readonly origins: OriginState;
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly dedupe: DedupeState;
@@ -118,6 +120,7 @@ export class KvState implements State, ContentState {
     this.versions = new Versions({ kv, ledger: this.ledger, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     const parts = { kv, windows: this.windows, state: this };
     this.keep = new KeepState(parts);
+    this.origins = new OriginState(parts);
     this.trash = new TrashState(parts, max.others);
     this.tierTasks = new TierTasks(parts);
     this.feed = new FeedState(parts);
@@ -132,7 +135,7 @@ export class KvState implements State, ContentState {
     this.quotas = new QuotaState(parts, max.others);
     const features = [
       [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests],
-      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks],
+      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks, this.origins],
     ].flat();
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];

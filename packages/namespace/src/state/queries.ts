@@ -6,6 +6,7 @@
 import type { InodeNumber } from "@cfs/core";
 import { piecesOf, visitExtents } from "../content/file-ranges.ts";
 import type { Piece } from "../content/file-ranges.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import type { Inode } from "./records.ts";
 import type { ContentState, RegionReader } from "./state.ts";
 
@@ -17,7 +18,8 @@ export const seekHole = 4;
 /** The pieces of [offset, offset+length), in order and without a gap, up to the size of the file; empty past it. */
 export function locate(content: RegionReader, inode: Inode, offsetBytes: number, lengthBytes: number): Piece[] {
   const end = Math.min(offsetBytes + lengthBytes, inode.sizeBytes);
-  return offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
+  const pieces = offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
+  return hasOrigin(inode) ? pieces.map((piece) => (piece.source.kind === "hole" ? { ...piece, source: { kind: "origin" } } : piece)) : pieces;
 }
 
 /** A program that copies by holes makes several calls for each. So shorter ones count as data. */
@@ -35,6 +37,7 @@ export type Sought = number | null | { readonly goesOnAt: number };
  */
 export function seek(content: ContentState, inode: Inode, offsetBytes: number, whence: number): Sought {
   if (offsetBytes < 0 || offsetBytes >= inode.sizeBytes) return null;
+  if (hasOrigin(inode)) return whence === seekData ? offsetBytes : inode.sizeBytes;
   return whence === seekData ? nextData(content, inode, offsetBytes) : nextHole(content, inode, offsetBytes);
 }
 

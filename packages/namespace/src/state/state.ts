@@ -15,6 +15,7 @@ import type { MoveLog } from "../figures/move-log.ts";
 import type { CacheCounters } from "../keep/cache-changes.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import type { OriginState } from "../origins/origin-state.ts";
 import type { QuotaState } from "../quotas/quota-state.ts";
 import type { LoggedParcels } from "../references/logged-parcels.ts";
 import type { ReferenceState } from "../references/reference-state.ts";
@@ -100,6 +101,7 @@ export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 export interface ContentState {
   readonly versions: Versions;
   readonly keep: KeepState;
+  readonly origins: OriginState;
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly dedupe: DedupeState;

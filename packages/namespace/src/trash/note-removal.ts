@@ -10,6 +10,7 @@ import type { Link, Moment, Rename, Unlink } from "../commands.ts";
 import { goesWithWork, isOwnWork, isStash, knowsDrafts } from "../drafts/draft-rules.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { isOwnInode } from "../names/placement.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import type { Account } from "../quotas/quota-records.ts";
 import { rulesWithFullCharges } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
@@ -74,7 +75,7 @@ function accountsOf(content: ContentState, { tree, isOwnerCharged, uid, gid }: I
 export function noteRemoval(state: State, inode: Inode, removal: Removal): void {
   const { ino } = inode;
   const content = state.contentOf(ino);
-  if (content === null || content.trash.keepMsOf.size === 0 || isCached(inode)) return;
+  if (content === null || content.trash.keepMsOf.size === 0 || isCached(inode) || hasOrigin(inode)) return;
   const { directory, name, by } = removal;
   const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
   if (keepMs === null || (knowsDrafts(content) && isWork(state, content, inode, removal))) return;

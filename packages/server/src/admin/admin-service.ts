@@ -15,6 +15,8 @@ import { memberNamed } from "@cfs/drives";
 import { fsck, Screening, scrub } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
+import type { OriginHost } from "@cfs/origin";
+import { originHandlers } from "@cfs/origin";
 import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
@@ -71,6 +73,7 @@ export interface AdminParts
   readonly spreading: SpreadingKeeper;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top"> & FleetCalls; trend(): SpaceTrend };
   readonly tier: TierHost;
+  readonly origins: OriginHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
   readonly pairs: SharedRoots;
@@ -114,6 +117,7 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
   const { engine, drives, nodes, status, policies } = parts;
   return {
     ...tierHandlers(parts.tier),
+    ...originHandlers(parts.origins, tierHandlers(parts.tier).warmup),
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
     ...encryptionCalls(parts),

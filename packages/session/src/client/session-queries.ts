@@ -1,4 +1,5 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
+import { CfsError } from "@cfs/core";
 import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, WantedLease } from "@cfs/core";
 import type {
   Account,
@@ -140,7 +141,19 @@ export abstract class SessionQueries {
     plans?: FilePlans,
   ): Promise<Inode | null> {
     const request = wanting(plans, { kind: "inode", ino, withInline, lease, ...(mayShare && { mayShare }) });
-    return decodeInodeReply(this.#recordsOf(await this.ask(request), plans));
+    let answer: Answer;
+    try {
+      answer = await this.ask(request);
+    } catch (reason) {
+      if (!(reason instanceof CfsError) || reason.code !== "NOT_SUPPORTED") throw reason;
+      answer = await this.ask({ ...request, knowsOrigins: true });
+    }
+    return decodeInodeReply(this.#recordsOf(answer, plans));
+  }
+
+  async lookAtOrigin(ino: InodeNumber, name: Name | null): Promise<number | null> {
+    const [coded] = decodeNumbersReply((await this.ask({ kind: "origin", ino, name })).body, 1) as [number];
+    return coded === 0 ? null : coded - 1;
   }
 
   async fetchDirent(

@@ -45,6 +45,8 @@ export type Request =
   | RangeRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
+  /** See `Remote.lookAtOrigin`. The answer is 0 for null, and else the time plus 1. */
+  | { readonly kind: "origin"; readonly ino: InodeNumber; readonly name: Name | null }
   | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
   | (RecordFlags & { readonly kind: "directory"; readonly parent: InodeNumber; readonly cookie: number; readonly limit: number })
   /** Names that came into the directory since the mark. */
@@ -104,6 +106,7 @@ const requestKinds = [
   "range",
   "collect",
   "releaseRange",
+  "origin",
 ] as const;
 
 interface RecordFlags {
@@ -118,25 +121,29 @@ interface RecordFlags {
   readonly mayShare?: true;
   /** With such a name: the mount is changing the directory, and will likely change this name. */
   readonly isWriter?: true;
+  /** With an inode, and only after a refusal (origin-fence.ts). */
+  readonly knowsOrigins?: true;
 }
 
 const mayShareFlag = 0x80;
 const writerFlag = 0x40;
 const plansFlag = 0x20;
+const originsFlag = 0x10;
 
 const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead", "ifFree"];
 
-function flagsOf({ withInline, lease, mayShare, isWriter, withPlans }: RecordFlags): number {
-  const high = (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0) | (withPlans ? plansFlag : 0);
+function flagsOf({ withInline, lease, mayShare, isWriter, withPlans, knowsOrigins }: RecordFlags): number {
+  const high = (mayShare ? mayShareFlag : 0) | (isWriter ? writerFlag : 0) | (withPlans ? plansFlag : 0) | (knowsOrigins ? originsFlag : 0);
   return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1) | high;
 }
 
 function readFlags(reader: ByteReader): RecordFlags {
   const flags = reader.u8();
-  const lease = recordLeases[(flags & ~(mayShareFlag | writerFlag | plansFlag)) >>> 1];
+  const lease = recordLeases[(flags & ~(mayShareFlag | writerFlag | plansFlag | originsFlag)) >>> 1];
   if (lease === undefined) throw new CfsError("CORRUPT", `a record is asked for with unknown flags ${flags}`);
   const withInline = (flags & 1) !== 0;
-  const plain: RecordFlags = (flags & plansFlag) === 0 ? { withInline, lease } : { withInline, lease, withPlans: true };
+  const usual: RecordFlags = (flags & plansFlag) === 0 ? { withInline, lease } : { withInline, lease, withPlans: true };
+  const plain: RecordFlags = (flags & originsFlag) === 0 ? usual : { ...usual, knowsOrigins: true };
   if ((flags & mayShareFlag) === 0) return plain;
   return (flags & writerFlag) === 0 ? { ...plain, mayShare: true } : { ...plain, mayShare: true, isWriter: true };
 }
@@ -206,6 +213,8 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "snapshots":
       writer.varint(request.ino);
       break;
+    case "origin":
+      return void writer.varint(request.ino).latin1(request.name ?? "");
     case "space":
       return void writer.varint(request.needBytes);
     case "statistics":
@@ -282,6 +291,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "path":
     case "snapshots":
       return { kind, ino: reader.varint() as InodeNumber };
+    case "origin":
+      return { kind, ino: reader.varint() as InodeNumber, name: (reader.latin1() as Name) || null };
     case "space":
       return { kind, needBytes: reader.varint() };
     case "statistics":

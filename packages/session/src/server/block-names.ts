@@ -52,15 +52,20 @@ function namesOfFile(state: KvState, { cut, ino, firstBlock, count }: WantedBloc
     const pieces = locate(view, inode, (firstBlock + names.length) * namedBlockBytes, namedBlockBytes);
     if (pieces.length === 0) break;
     budget.pieceCount -= pieces.length;
-    names.push(nameOf(state, runsOf(pieces)));
+    const runs = runsOf(pieces);
+    names.push(runs && nameOf(state, runs));
   }
   return names;
 }
 
-/** A name does not depend on where extents were cut, or on the kind of zeros. */
-function runsOf(pieces: readonly Piece[]): Run[] {
+/**
+ * A name does not depend on where extents were cut, or on the kind of zeros. Bytes that only
+ * a bucket has get none.
+ */
+function runsOf(pieces: readonly Piece[]): Run[] | null {
   const runs: Run[] = [];
   for (const piece of pieces) {
+    if (piece.source.kind === "origin") return null;
     const source = piece.source.kind === "hole" ? reservedSource : piece.source;
     const last = runs.at(-1);
     if (last !== undefined && isSourceAt(last.source, last.lengthBytes, source)) last.lengthBytes += piece.lengthBytes;

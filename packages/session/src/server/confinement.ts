@@ -121,6 +121,7 @@ export class Confinement {
       case "snapshots":
         this.#mustBeInside(request.ino, cut);
         return { ...request, within: this.#parts.root };
+      case "origin":
       case "xattr":
       case "read":
       case "seek":

@@ -243,6 +243,9 @@ export type FindSnapshots = (directory: InodeNumber, tenant?: InodeNumber) => Pr
 /** For a directory above that of the snapshot: its only name that the snapshot shows. */
 export type FindStep = (cut: number, directory: InodeNumber) => Promise<Name | null>;
 
+/** See `Remote.lookAtOrigin`. It answers within seconds. */
+export type LookAtOrigin = (ino: InodeNumber, name: Name | null) => Promise<number | null>;
+
 /** The next page of the change feed. */
 export type Watch = (query: WatchQuery) => Promise<FeedPage<WatchEvent>>;
 

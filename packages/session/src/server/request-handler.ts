@@ -24,12 +24,14 @@ import { grantCounts } from "./inode-grants.ts";
 import { NameAnswers } from "./name-answers.ts";
 import { labelOf } from "../earlier/request-labels.ts";
 import { NewNames } from "../earlier/new-names.ts";
+import { OriginFence } from "../earlier/origin-fence.ts";
 import type {
   FilePlanner,
   FileReader,
   FindPath,
   FindSnapshots,
   FindStep,
+  LookAtOrigin,
   OtherServers,
   QuotaPort,
   SessionFigures,
@@ -67,6 +69,7 @@ export interface AnswerPorts {
   readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
+  readonly lookAtOrigin?: LookAtOrigin;
   /** A client may show this snapshot from its memory for `viewHoldMs`. */
   readonly holdView?: (cut: number) => Promise<void>;
   /** Gets the shard inode counts of another one, if that has lower ones. True if it has such. */
@@ -107,6 +110,7 @@ export class RequestHandler {
   readonly #nameAnswers: NameAnswers;
   readonly #pages: DirectoryPages;
   readonly #sorted: SortedPages;
+  readonly #fence = new OriginFence();
 
   constructor(parts: RequestHandlerParts, options: RequestHandlerOptions = defaults) {
     this.#parts = parts;
@@ -144,7 +148,7 @@ export class RequestHandler {
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
     if (isUnordered(request) || request.kind === "firstPages" || request.kind === "blockNames") return true;
-    if (request.kind === "range" || request.kind === "collect") return true;
+    if (request.kind === "range" || request.kind === "collect" || request.kind === "origin") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -152,9 +156,7 @@ export class RequestHandler {
   #answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
     switch (request.kind) {
       case "inode":
-        return this.#leased(request, clientId, send, () =>
-          encodeInodeReply(this.#inode(request.ino, request.withInline, request.within), request.withInline),
-        );
+        return this.#leased(request, clientId, send, () => this.#inodeReply(request, clientId));
       case "xattr":
         return this.#leased({ ino: request.ino, mayShare: true }, clientId, send, () => encodeXattrReply(this.#xattr(request)));
       case "dirent":
@@ -187,7 +189,7 @@ export class RequestHandler {
       case "store":
         throw new CfsError("NOT_SUPPORTED", "only a connection to a node has allotments");
       case "view":
-        this.#inView(request, send);
+        this.#inView(request, clientId, send);
         break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
@@ -216,10 +218,12 @@ export class RequestHandler {
   }
 
   #answerLater(
-    request: Request & { kind: "seek" | "path" | "snapshots" | "watch" | "trash" | QuotaRequest["kind"] },
+    request: Request & { kind: "origin" | "seek" | "path" | "snapshots" | "watch" | "trash" | QuotaRequest["kind"] },
     clientId: ClientId,
   ): Promise<ReplyBody> {
     switch (request.kind) {
+      case "origin":
+        return this.#origin(request);
       case "seek":
         return this.#seek(request);
       case "path":
@@ -240,14 +244,21 @@ export class RequestHandler {
     return encodeBlockNames({ isSecret: isEncrypted === true, files: isEncrypted === undefined ? [] : nameBlocks(shards, files) });
   }
 
-  #inView({ cut, request }: Request & { kind: "view" }, send: SendReply): void {
+  #inView({ cut, request }: Request & { kind: "view" }, clientId: ClientId, send: SendReply): void {
     if (!isViewed(request)) throw new CfsError("INVALID", `a snapshot answers no request of kind ${request.kind}`);
     if (request.kind === "read") return this.#read(request, send, cut);
     const pageEntries = this.#pages.entriesMax("withInline" in request && request.withInline);
+    if ("knowsOrigins" in request) this.#fence.admit(clientId);
     later(
-      answerInView(this.#parts, cut, request, pageEntries).then((body) => ({ errno: 0, body })),
+      answerInView(this.#parts, cut, request, { pageEntries, fence: this.#fence, clientId }).then((body) => ({ errno: 0, body })),
       send,
     );
+  }
+
+  async #origin({ ino, name }: Request & { kind: "origin" }): Promise<ReplyBody> {
+    if (this.#parts.lookAtOrigin === undefined) throw new CfsError("NOT_SUPPORTED", "this server reads no buckets");
+    const validMs = await this.#parts.lookAtOrigin(ino, name);
+    return { errno: 0, body: encodeNumbersReply([validMs === null ? 0 : Math.ceil(validMs) + 1]) };
   }
 
   async #snapshots({ ino, within }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
@@ -339,7 +350,12 @@ export class RequestHandler {
     if (log === null || log.whenUnlocked(ino) !== null) return null;
     const lease = sharing.tryAlong(clientId, ino);
     if (lease !== null) granted.push(lease);
-    return lease !== null || sharing.mayRead(clientId, ino) ? this.#inode(ino, withInline) : null;
+    return lease !== null || sharing.mayRead(clientId, ino) ? this.#fence.shown(this.#inode(ino, withInline), clientId) : null;
+  }
+
+  #inodeReply({ ino, withInline, within, knowsOrigins }: Request & { kind: "inode" }, clientId: ClientId): Uint8Array {
+    if (knowsOrigins === true) this.#fence.admit(clientId);
+    return encodeInodeReply(this.#fence.given(this.#inode(ino, withInline, within), clientId), withInline);
   }
 
   #inode(ino: InodeNumber, withInline: boolean, within?: InodeNumber): Inode | null {

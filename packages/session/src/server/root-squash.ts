@@ -6,7 +6,7 @@
  */
 import { CfsError, idsOfGrants, mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
-import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
+import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, originName, ScratchState } from "@cfs/namespace";
 import type { Caller, ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
@@ -120,7 +120,10 @@ export class RootSquash {
         if (request.withInline) this.#mustBeOpen(cut, request.ino, mayRead, mayExecute, mayWrite);
         return request;
       case "xattr":
-        if (request.name.startsWith("user.")) this.#mustBeOpen(cut, request.ino, mayRead);
+        if (request.name.startsWith("user.") || request.name === originName) this.#mustBeOpen(cut, request.ino, mayRead);
+        return request;
+      case "origin":
+        this.#mustBeOpen(cut, request.ino, mayRead, mayExecute);
         return request;
       default:
         return request;

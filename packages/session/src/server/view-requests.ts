@@ -3,9 +3,10 @@
  * because no transaction is open at a cut, and nothing changes behind it.
  */
 import { CfsError, pause } from "@cfs/core";
-import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
+import type { ClientId, Clock, InodeNumber, Name } from "@cfs/core";
+import { isUnlisted, listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
 import type { Inode, KvState, NamedDirent, ReadableState } from "@cfs/namespace";
+import type { OriginFence } from "../earlier/origin-fence.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { encodeDirectoryReply, encodeDirentReply, encodeInodeReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
 import type { ViewedRequest } from "../format/view-format.ts";
@@ -19,6 +20,13 @@ export interface ViewRequestsParts {
   readonly planner?: FilePlanner;
   readonly holdView?: (cut: number) => Promise<void>;
   readonly clock: Clock;
+}
+
+interface ViewAsker {
+  /** A page has about so many at most. */
+  readonly pageEntries: number;
+  readonly fence: OriginFence;
+  readonly clientId: ClientId;
 }
 
 /** Null for an inode of another node: the mount asks there. */
@@ -40,12 +48,21 @@ async function seekIn(
   }
 }
 
-/** The body of the reply. A page has about `pageEntries` at most. */
+/** A snapshot has only the names that were listed before its cut. */
+function mustBeListed(view: ReadableState, directory: InodeNumber): void {
+  const inode = view.inode(directory);
+  if (inode === null || !isUnlisted(inode)) return;
+  throw new CfsError("IO", "this directory shows a bucket, and had not been listed when the snapshot was taken", {
+    details: { next: "before a snapshot, run: cfs admin origin refresh --all" },
+  });
+}
+
+/** The body of the reply. */
 export async function answerInView(
   parts: ViewRequestsParts,
   cut: number,
   request: Exclude<ViewedRequest, { readonly kind: "read" }>,
-  pageEntries: number,
+  { pageEntries, fence, clientId }: ViewAsker,
 ): Promise<Uint8Array> {
   const { state } = logOf(parts.shards, "parent" in request ? request.parent : request.ino);
   const step =
@@ -59,16 +76,18 @@ export async function answerInView(
   };
   switch (request.kind) {
     case "inode":
-      return encodeInodeReply(inodeAt(parts, cut, request.ino, request.withInline), request.withInline);
+      return encodeInodeReply(fence.given(inodeAt(parts, cut, request.ino, request.withInline), clientId), request.withInline);
     case "xattr":
       return encodeXattrReply(view.xattr(request.ino, request.name));
     case "dirent": {
       const { parent, name, withInline } = request;
       const dirent = direntOf(parent, name);
-      return encodeDirentReply(dirent && { dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }, withInline);
+      if (dirent === null) mustBeListed(view, parent);
+      return encodeDirentReply(dirent && { dirent, inode: fence.shown(inodeAt(parts, cut, dirent.ino, withInline), clientId) }, withInline);
     }
     case "directory": {
       const { parent, cookie, limit, withInline } = request;
+      if (step === null) mustBeListed(view, parent);
       const only = step === null ? null : direntOf(parent, step);
       const { entries, isEnd } =
         only === null
@@ -76,7 +95,7 @@ export async function answerInView(
           : { entries: only.cookie > cookie ? [only] : [], isEnd: true };
       const loading = loadForPage(parts.shards, entries, { cut, withInline });
       if (loading !== null) await loading;
-      const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
+      const listed = entries.map((dirent) => ({ dirent, inode: fence.shown(inodeAt(parts, cut, dirent.ino, withInline), clientId) }));
       return encodeDirectoryReply(listed, isEnd, withInline);
     }
     case "plan":

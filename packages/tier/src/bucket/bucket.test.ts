@@ -2,10 +2,9 @@
 import { ManualClock } from "@cfs/core/testing";
 import { CfsError, systemRandom } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { MemoryStore } from "@cfs/object-store";
+import { Breaker, MemoryStore } from "@cfs/object-store";
 import { expect, test } from "vitest";
 import { BlobBuilder, blobKey, sealedBytesOf } from "./blob.ts";
-import { Breaker } from "./breaker.ts";
 import { Bucket } from "./bucket.ts";
 import { retained, setAt } from "./catalog.ts";
 import type { ConsistentSet, TierOptions } from "./catalog.ts";

@@ -10,8 +10,8 @@ import { CfsError } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import type { BlobCopy, BlobEntry, Segment } from "@cfs/namespace";
 import type { ByteRange, ListedObject, ObjectStore } from "@cfs/object-store";
+import { Breaker } from "@cfs/object-store";
 import { blobKey, decodeIndex, freeBytes, headerBytes, indexName, indexOffsetOf, sealedBytesOf, segmentName } from "./blob.ts";
-import { Breaker } from "./breaker.ts";
 import type { Head } from "./catalog.ts";
 import { Keyring } from "./keyring.ts";
 

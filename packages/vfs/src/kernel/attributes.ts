@@ -6,7 +6,7 @@
  * `strict` at every read; `noatime` never.
  */
 import type { InodeNumber } from "@cfs/core";
-import { capabilityName, inodeFlag, modeWithoutSetId, setGid, setUid } from "@cfs/namespace";
+import { capabilityName, inodeFlag, isUnlisted, modeWithoutSetId, setGid, setUid, shownAllocatedBytes } from "@cfs/namespace";
 import type { Inode, Moment, SetAttributes } from "@cfs/namespace";
 import { quickError } from "../ports/quick-error.ts";
 import type { AttributeChange, Attributes, Caller, Time } from "../ports/vfs.ts";
@@ -30,12 +30,13 @@ export function attributesOf(inode: Inode): Attributes {
     kind: inode.kind,
     mode: inode.mode,
     flags: inode.flags,
-    nlink: inode.nlink,
+    // Programs take 1 for "unknown", and 2 for "it has no subdirectory".
+    nlink: isUnlisted(inode) ? Math.min(1, inode.nlink) : inode.nlink,
     uid: inode.uid,
     gid: inode.gid,
     rdev: inode.rdev,
     sizeBytes: inode.sizeBytes,
-    allocatedBytes: inode.allocatedBytes,
+    allocatedBytes: shownAllocatedBytes(inode),
     atime: { sec: inode.atimeSec, nsec: inode.atimeNsec },
     mtime: { sec: inode.mtimeSec, nsec: inode.mtimeNsec },
     ctime: { sec: inode.ctimeSec, nsec: inode.ctimeNsec },

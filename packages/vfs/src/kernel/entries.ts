@@ -15,6 +15,7 @@
 import type { InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import type { LazyAtimes } from "../cache/lazy-atimes.ts";
+import type { OriginLooks } from "../cache/origin-looks.ts";
 import type { Awaitable, Entry } from "../ports/vfs.ts";
 import { attributesOf, hasPrivileges } from "./attributes.ts";
 import { Validities } from "./validities.ts";
@@ -37,7 +38,13 @@ interface Written {
 /** What the smallest amount of data takes, as local file systems count. */
 const blockBytes = 4096;
 
+export interface EntriesParts extends ValiditiesParts {
+  readonly lazyAtimes: LazyAtimes;
+  readonly origins: OriginLooks;
+}
+
 export class Entries {
+  readonly origins: OriginLooks;
   readonly #validities: Validities;
   readonly #lazyAtimes: LazyAtimes;
   readonly #kernelOwnsTimes: boolean;
@@ -49,9 +56,10 @@ export class Entries {
   /** Somebody has opened the file for writing. */
   onWriter: (ino: InodeNumber) => void = () => undefined;
 
-  constructor(parts: ValiditiesParts & { readonly lazyAtimes: LazyAtimes }, { kernelOwnsTimes }: EntriesOptions) {
+  constructor(parts: EntriesParts, { kernelOwnsTimes }: EntriesOptions) {
     this.#validities = new Validities(parts);
     this.#lazyAtimes = parts.lazyAtimes;
+    this.origins = parts.origins;
     this.#kernelOwnsTimes = kernelOwnsTimes;
   }
 
@@ -70,14 +78,14 @@ export class Entries {
       attributes: written === undefined ? attributes : { ...attributes, allocatedBytes: Math.max(blockBytes, attributes.allocatedBytes) },
       validity: {
         attributesMs: inode.isAllocatedStale || hasPrivileges(inode) ? 0 : attributesMs,
-        entryMs,
+        entryMs: Math.min(entryMs, this.origins.entryMs(inode)),
       },
     };
   }
 
   /** See `Vfs.missingNameMs`. */
   missingNameMs(parent: InodeNumber): number {
-    return this.#validities.of(parent).entryMs;
+    return Math.min(this.#validities.of(parent).entryMs, this.origins.missingNameMs(parent));
   }
 
   /**

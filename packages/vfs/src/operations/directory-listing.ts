@@ -9,6 +9,7 @@
  */
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
+import { hasOrigin } from "@cfs/namespace";
 import type { CachedName } from "../cache/directory-names.ts";
 import type { FetchedPage, Fetcher } from "../cache/fetcher.ts";
 import { cookieOf, endBefore, placeAfter } from "../cache/listing-cookies.ts";
@@ -98,7 +99,7 @@ export class DirectoryListing {
    */
   async whole(ino: InodeNumber, countMax: number): Promise<LeasedEntry[] | null> {
     const directory = await this.#attempts.run(() => this.#state.inode(ino));
-    if (directory === null || directory.entryCount > countMax) return null;
+    if (directory === null || directory.entryCount > countMax || hasOrigin(directory)) return null;
     const known = await this.#attempts.run(() => this.#cachedEntries(ino));
     if (known?.every(({ inode }) => inode !== null) === true) return known;
     for (let after = 0; after < Number.MAX_SAFE_INTEGER;) {
@@ -107,6 +108,14 @@ export class DirectoryListing {
       after = upTo;
     }
     return this.#attempts.run(() => this.#cachedEntries(ino));
+  }
+
+  /** For a listing without a handle. */
+  prepare(ino: InodeNumber): Awaitable<void> {
+    return this.#attempts.run(() => {
+      const inode = this.#state.rights(ino);
+      if (inode !== null) this.#entries.origins.beforeOpen(inode);
+    });
   }
 
   /** Null unless this mount has a lease on it already. */
@@ -141,6 +150,7 @@ export class DirectoryListing {
     const inode = this.#state.inode(ino);
     if (inode === null) throw quickError("STALE_HANDLE", `directory ${ino} is gone`);
     if (listing.cookie === 0) {
+      this.#entries.origins.beforeOpen(inode);
       this.#content.atimes.touch(inode);
       this.#state.settle();
     }

@@ -6,7 +6,7 @@
  * it holds and not its size.
  * Source: fallocate(2), lseek(2), copy_file_range(2); the order of the checks is Linux's.
  */
-import { cloneBytesMax, fileSizeMax, fitsInline, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
+import { cloneBytesMax, fileSizeMax, fitsInline, hasOrigin, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
 import type { Allocate, CopyRange, Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
@@ -150,6 +150,7 @@ export class FileRanges {
       if (source === target && Math.abs(fromOffsetBytes - toOffsetBytes) < length) throw quickError("INVALID", "copy onto itself");
       if (toOffsetBytes + length > fileSizeMax) throw quickError("FILE_TOO_LARGE", `copy of ${length} bytes to ${toOffsetBytes}`);
       // The kernel copies the bytes itself then.
+      if (hasOrigin(source)) throw quickError("CROSS_DEVICE", `inode ${source.ino} has its bytes in a bucket`);
       if (source.hasExtents && !this.#areTogether(source, target))
         throw quickError("CROSS_DEVICE", `inodes ${source.ino} and ${target.ino} are in different shards`);
       if (source.hasExtents) {

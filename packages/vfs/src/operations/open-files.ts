@@ -195,6 +195,7 @@ export class OpenFiles {
       const inode = this.#tree.inodeOf(ino);
       if (inode.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${ino} is a ${inode.kind}`);
       this.#tree.mustHaveAccess(inode, caller, mayRead);
+      this.#entries.origins.beforeOpen(inode);
       const opened = this.directories.open((handle) => ({
         handle,
         ino,
@@ -297,6 +298,7 @@ export class OpenFiles {
     if (inode.kind === "symlink") throw quickError("SYMLINK_LOOP", `inode ${inode.ino} is a symlink`);
     this.#tree.mustHaveAccess(inode, caller, accessOf(flags));
     this.#seals.judgeOpen(inode, flags);
+    this.#entries.origins.beforeOpen(inode);
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
     const wasEmpty = (flags & openTruncate) !== 0 || inode.sizeBytes === 0;

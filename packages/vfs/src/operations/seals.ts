@@ -13,7 +13,7 @@
  * ext4_setattr(), ext4_write_checks().
  */
 import type { InodeNumber } from "@cfs/core";
-import { isAppendOnly, isImmutable, isRetained, isSealed } from "@cfs/namespace";
+import { hasOrigin, isAppendOnly, isImmutable, isRetained, isSealed } from "@cfs/namespace";
 import type { Allocate, Inode } from "@cfs/namespace";
 import { openAccessMask, openAppend, openTruncate } from "../hand-over/handles.ts";
 import type { FileHandle } from "../hand-over/handles.ts";
@@ -35,11 +35,16 @@ export class Seals {
     this.#entries = entries;
   }
 
+  /** For a change of its bytes or its names. */
+  judgeOrigin(inode: Inode): void {
+    if (hasOrigin(inode)) throw quickError("READ_ONLY", "it shows a bucket, which cfs does not change");
+  }
+
   judgeOpen(inode: Inode, flags: number): void {
-    if (!isSealed(inode)) return;
     const isTruncating = (flags & openTruncate) !== 0;
     if ((flags & openAccessMask) === 0 && !isTruncating) return;
-    if (isImmutable(inode) || isTruncating || (flags & openAppend) === 0) refuse(inode);
+    this.judgeOrigin(inode);
+    if (isSealed(inode) && (isImmutable(inode) || isTruncating || (flags & openAppend) === 0)) refuse(inode);
   }
 
   judgeChange(inode: Inode, change: AttributeChange): void {

@@ -10,6 +10,7 @@ import { mayExecute, mayRead, sortKeyOf } from "@cfs/namespace";
 import { attributesOf } from "../kernel/attributes.ts";
 import type { FetchedSortedEntry, Remote, SortedQuery } from "../ports/remote.ts";
 import type { Attributes, Caller, Vfs } from "../ports/vfs.ts";
+import type { DirectoryListing } from "./directory-listing.ts";
 
 export interface SortedEntry {
   readonly name: Name;
@@ -57,10 +58,11 @@ async function lookUp(vfs: Reader, parent: InodeNumber, name: Name, xattrName: s
   }
 }
 
-export function sortedListing(vfs: Reader, remote: Pick<Remote, "fetchSorted">): SortedListing {
+export function sortedListing(vfs: Reader, remote: Pick<Remote, "fetchSorted">, listing: Pick<DirectoryListing, "prepare">): SortedListing {
   return {
     async page(directory, query, caller) {
       await vfs.access(directory, mayRead | mayExecute, caller);
+      await listing.prepare(directory);
       // No name has a NUL, so the next byte begins the same page.
       const from = query.from.includes("\0") ? `${query.from.slice(0, query.from.indexOf("\0"))}\x01` : query.from;
       const { entries, isEnd } = await remote.fetchSorted(directory, { ...query, from });

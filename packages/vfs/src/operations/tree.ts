@@ -7,25 +7,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import {
-  accessAclName,
-  capabilityName,
-  defaultAclName,
-  groupOfNew,
-  hasXattrNamespace,
-  inheritedBytes,
-  isImmutable,
-  isOwnXattr,
-  isRetained,
-  makesDraftOfFile,
-  mayAccess,
-  mayExecute,
-  mayWrite,
-  nameBytesMax,
-  nameError,
-  nameGrowthBytes,
-  xattrGrowthBytes,
-} from "@cfs/namespace";
+import { accessAclName, capabilityName, defaultAclName, groupOfNew, hasOrigin, hasXattrNamespace, inheritedBytes, isImmutable, isOwnXattr, isRetained, makesDraftOfFile, mayAccess, mayExecute, mayWrite, nameBytesMax, nameError, nameGrowthBytes, xattrGrowthBytes } from "@cfs/namespace";
 import type { Inode, Link, MakeNode, Rename, TrashId } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -143,7 +125,8 @@ export class Tree {
 
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
     const isOrdinary = caller.groups === null && name.length <= nameBytesMax && name !== "." && name !== "..";
-    return isOrdinary && this.#state.leasedRights(parent)?.kind === "directory" && this.#state.lacksName(parent, name);
+    const directory = isOrdinary ? this.#state.leasedRights(parent) : null;
+    return directory?.kind === "directory" && !hasOrigin(directory) && this.#state.lacksName(parent, name);
   }
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
@@ -161,6 +144,7 @@ export class Tree {
     if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
     this.mustHaveAccess(directory, caller, mayExecute);
     if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
+    this.#entries.origins.beforeLookup(directory, name);
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} does not exist`);
     const inode = mayLag && dirent.kind === "directory" ? this.#state.rights(dirent.ino) : this.#state.child(parent, dirent);
@@ -181,6 +165,7 @@ export class Tree {
     return this.#attempts.run(() => {
       if (isForRights !== undefined && this.#state.leasedInode(ino) === null) mayLag ??= isForRights();
       const inode = mayLag === true ? this.rightsOf(ino) : this.inodeOf(ino);
+      this.#entries.origins.noteUse(inode);
       if (inode.isAllocatedStale && asksLeft-- > 0) {
         // The first fetch may join an older one. A file that has changed again gets a guess.
         const seq = this.#state.peekInode(ino)?.seq;
@@ -413,6 +398,7 @@ export class Tree {
       const inode = this.rightsOf(ino);
       if ((mask & mayWrite) !== 0 && this.#commands.isReadOnly && isWrittenHere(inode))
         throw quickError("READ_ONLY", "this mount is read-only");
+      if ((mask & mayWrite) !== 0) this.#seals.judgeOrigin(inode);
       this.mustHaveAccess(inode, caller, mask);
     });
   }

@@ -276,6 +276,11 @@ export interface Remote extends Partial<QuotaRemote> {
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
   /** Entries in the order of paths: by bytes, with "/" behind a directory. */
   fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage>;
+  /**
+   * Has a directory of an origin listed, or that of a file, or only the one name. The result says
+   * for how many ms that counts. Null: ask again.
+   */
+  lookAtOrigin?(ino: InodeNumber, name: Name | null): Promise<number | null>;
   fetchXattr(ino: InodeNumber, name: string): Promise<Uint8Array | null>;
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult>;
   /** SEEK_DATA 3, SEEK_HOLE 4. */

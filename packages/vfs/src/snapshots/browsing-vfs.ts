@@ -6,7 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { capabilityName, live } from "@cfs/namespace";
+import { capabilityName, hasOrigin, live } from "@cfs/namespace";
 import type { CachedVfs } from "../cached-vfs.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import type { Created } from "../operations/open-files.ts";
@@ -95,7 +95,7 @@ export class BrowsingVfs implements Vfs {
     const place = this.#past.placeOfHandle(source);
     return andThen(this.#files.inode(place), (inode) => {
       // The kernel copies the bytes itself then.
-      if (inode?.hasExtents !== true) throw quickError("CROSS_DEVICE", `inode ${place.ino} has no extents to share`);
+      if (inode?.hasExtents !== true || hasOrigin(inode)) throw quickError("CROSS_DEVICE", `inode ${place.ino} has no extents to share`);
       const range = {
         cut: place.cut,
         ino: place.ino,

@@ -6,7 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { isCached } from "@cfs/namespace";
+import { hasOrigin, isCached } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Sketch } from "@cfs/native";
 import { familiesOf, isCold, loadsOf } from "@cfs/storage";
@@ -108,7 +108,7 @@ export class ColdBatch {
       const inode = state.inode(ino);
       // The deduper will store these bytes anew, or not at all.
       const isWaiting = chunks[source.chunkIndex]?.fingerprint === undefined && state.dedupe.waiting(ino) !== null;
-      if (inode === null || isWaiting || isCached(inode)) continue;
+      if (inode === null || isWaiting || isCached(inode) || hasOrigin(inode)) continue;
       const { compress, afterSec, tenant } = state.trees.reductionOf(inode.tree);
       if (compress === "zstd" && afterSec === (age ?? afterSec)) return tenant;
     }

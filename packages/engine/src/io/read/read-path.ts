@@ -14,6 +14,7 @@ import type { FileRange } from "@cfs/session/server";
 import { baseOf, ByteBudget, cutViews, isDelta, storedSpanOf } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shards } from "../../shards/shards.ts";
+import type { OriginHooks } from "../origin-hooks.ts";
 import { ScatteredReads } from "./scattered-reads.ts";
 import type { ChunkPart, PayloadPart } from "./scattered-reads.ts";
 
@@ -26,6 +27,8 @@ export interface ReadPathParts {
   readonly pool: BufferPool;
   /** Hears where a range of a live file lies. */
   readonly onLocated?: (ino: InodeNumber, pieces: readonly Piece[]) => void;
+  /** Without it, a read fails where only a bucket has the bytes. */
+  readonly origin?: () => Pick<OriginHooks, "read"> | null;
 }
 
 const zeroBytes = 1 << 20;
@@ -80,6 +83,7 @@ export class ReadPath {
     for (let attempt = 1; ; attempt++) {
       const pieces = this.#lookUp(ino, offsetBytes, lengthBytes, cut);
       if (!Array.isArray(pieces)) return pieces;
+      if (pieces.some(({ source }) => source.kind === "origin")) return this.#readAroundOrigin(ino, pieces, cut);
       if (cut === live) this.#parts.onLocated?.(ino, pieces);
       try {
         if (this.#isScattered(pieces)) return await this.#fetchScattered(pieces, ino);
@@ -96,6 +100,21 @@ export class ReadPath {
         }
       }
     }
+  }
+
+  /** The bucket can take long, so the stored bytes wait for it in plain memory. */
+  #readAroundOrigin(ino: InodeNumber, pieces: readonly Piece[], cut: number): Promise<FileRange> {
+    const origin = this.#parts.origin?.() ?? null;
+    if (origin === null) throw new CfsError("IO", `inode ${ino} has bytes that only the bucket of its origin has`);
+    const reads: Promise<FileRange>[] = [];
+    let storedBytes = 0;
+    for (const [at, { offsetBytes, lengthBytes, source }] of pieces.entries()) {
+      storedBytes = source.kind === "origin" ? 0 : storedBytes + lengthBytes;
+      if (source.kind === "origin") reads.push(origin.read({ ino, offsetBytes, lengthBytes }, cut));
+      else if ((pieces[at + 1]?.source.kind ?? "origin") === "origin")
+        reads.push(this.read(ino, offsetBytes + lengthBytes - storedBytes, storedBytes, cut).then(copyOf));
+    }
+    return joined(reads);
   }
 
   /** A range of one chunk, whoever points at it. */
@@ -164,6 +183,7 @@ export class ReadPath {
   #runs(pieces: readonly Piece[]): Run[] {
     const runs: Run[] = [];
     for (const { lengthBytes, source } of pieces) {
+      assert(source.kind !== "origin", "the bytes of a bucket are read apart");
       if (source.kind !== "chunk") {
         runs.push({ lengthBytes, source, range: null });
         continue;
@@ -202,7 +222,7 @@ export class ReadPath {
     return costBytes === 0 ? this.#fetchNow(runs, ino) : this.#budget.run(costBytes, () => this.#fetchNow(runs, ino));
   }
 
-  #isEvicted({ source }: Pick<Run, "source">): boolean {
+  #isEvicted({ source }: Pick<Piece, "source">): boolean {
     return source.kind === "chunk" && this.#chunk(source).segment.places.length === 0;
   }
 

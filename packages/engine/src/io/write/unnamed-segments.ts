@@ -123,5 +123,6 @@ export class UnnamedSegments {
 
 function newSegmentOf(command: Command): NewSegment | null {
   if (command.type === "writeSegment" || command.type === "group" || command.type === "publish") return command.segment;
+  if (command.type === "changeOrigin") return command.change.kind === "fill" ? command.change.segment : null;
   return command.type === "changeDedupe" && command.change.kind === "store" ? command.change.segment : null;
 }

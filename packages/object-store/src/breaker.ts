@@ -54,7 +54,7 @@ export class Breaker {
   }
 
   #mayPass(): boolean {
-    if (this.#isClosed) throw new CfsError("INTERRUPTED", "the S3 tier is closing");
+    if (this.#isClosed) throw new CfsError("INTERRUPTED", "the server closes its connection to the bucket");
     const nowMs = this.#clock.monotonicMs();
     if (this.#failure === null || this.problem === null || (!this.#isProbing && nowMs >= this.#failure.probeMs)) return true;
     if (nowMs - this.#failure.sinceMs > patienceMs) throw this.#failure.error;

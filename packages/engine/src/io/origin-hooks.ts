@@ -1,0 +1,9 @@
+/** All that the engine knows of origins. They themselves are `@cfs/origin`. */
+import type { OriginRange } from "@cfs/namespace";
+import type { FileRange, LookAtOrigin } from "@cfs/session/server";
+
+export interface OriginHooks {
+  /** Bytes that only the bucket has. It is called in the turn that has found that out. */
+  read(range: OriginRange, cut: number): Promise<FileRange>;
+  readonly look: LookAtOrigin;
+}

@@ -1,0 +1,96 @@
+/** The records and the command of origins: directories that show a bucket. */
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import type { Moment, NewSegment } from "../commands.ts";
+import type { ExtentSource } from "../state/records.ts";
+
+/** Names or ranges in one command. They bound the time of a turn. */
+export const originItemsMax = 256;
+/** One range of an eviction has so many bytes at most. */
+export const evictedBytesMax: number = 256 << 20;
+/** A directory keeps so many examples of keys that cannot be names. */
+export const skippedKeysMax = 20;
+
+export interface OriginMark {
+  /** Of the setting. No other origin ever has it. */
+  readonly id: number;
+  /** Of the object, or the prefix of a directory. One char for each byte of its UTF-8. */
+  readonly key: string;
+  /** Empty for a directory. */
+  readonly etag: string;
+}
+
+/** Of one origin in one shard. */
+export interface OriginSums {
+  readonly fileCount: number;
+  readonly sizeBytes: number;
+  readonly cachedBytes: number;
+  /** Of all fills in the queue, also those whose bytes have gone in another way. */
+  readonly queuedBytes: number;
+  readonly skippedCount: number;
+}
+
+export const noOriginSums: OriginSums = { fileCount: 0, sizeBytes: 0, cachedBytes: 0, queuedBytes: 0, skippedCount: 0 };
+
+export interface OriginRange {
+  readonly ino: InodeNumber;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+}
+
+/** The keys of one directory that have no name. */
+export interface SkippedKeys {
+  readonly count: number;
+  /** As `OriginMark.key`. */
+  readonly keys: readonly string[];
+}
+
+export interface ImportedFile {
+  readonly name: Name;
+  readonly ino: InodeNumber;
+  readonly sizeBytes: number;
+  readonly mtime: Moment;
+  readonly etag: string;
+}
+
+export interface RemovedFile {
+  readonly name: Name;
+  /** The name stays if it leads to another inode by now. */
+  readonly ino: InodeNumber;
+  /** A session that has the file open. The inode stays for it. */
+  readonly heir: ClientId | null;
+}
+
+export type OriginChange =
+  /** Only the package `origin` reads them. They lie in the first shard. */
+  | { readonly kind: "settings"; readonly settings: Uint8Array | null }
+  /** The outcome has the inode counts. */
+  | { readonly kind: "numbers"; readonly count: number }
+  /** An empty directory becomes the top of an origin. With null it is an ordinary one again. */
+  | { readonly kind: "top"; readonly directory: InodeNumber; readonly mark: OriginMark | null }
+  /** The removals come first, so a changed object never lacks its name. */
+  | {
+      readonly kind: "files";
+      readonly directory: InodeNumber;
+      readonly removed: readonly RemovedFile[];
+      readonly added: readonly ImportedFile[];
+      readonly uid: number;
+      readonly gid: number;
+      readonly time: Moment;
+    }
+  /** The directory has all its names. With null it may lack some. */
+  | { readonly kind: "listed"; readonly directory: InodeNumber; readonly skipped: SkippedKeys | null }
+  /** Fetched bytes go into the holes of files. */
+  | {
+      readonly kind: "fill";
+      readonly id: number;
+      readonly segment: NewSegment;
+      readonly pieces: readonly (OriginRange & { readonly source: ExtentSource })[];
+    }
+  /** The ranges become holes, and the fills of these segments leave the queue. */
+  | { readonly kind: "evict"; readonly id: number; readonly ranges: readonly OriginRange[]; readonly fills: readonly number[] };
+
+/** Only with `rulesWithOrigins`. */
+export interface ChangeOrigin {
+  readonly type: "changeOrigin";
+  readonly change: OriginChange;
+}

@@ -1,0 +1,127 @@
+/**
+ * One listing of one directory: it imports each page, removes what the bucket has lost, and then
+ * marks the directory as listed. It can fail at any step, and the next one begins again.
+ *
+ * Invariant: a name goes only when a request for that very name has found nothing. A listing alone
+ * is no proof, because some stores list a new key late.
+ */
+import { CfsError, inParallel } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { listDirectory, nameHash, originItemsMax, skippedKeysMax } from "@cfs/namespace";
+import type { NamedDirent, OriginMark } from "@cfs/namespace";
+import type { OriginBucket } from "./bucket.ts";
+import type { DirectoryChanges, Owner } from "./directory-changes.ts";
+import { isUsableObject, namesOf } from "./keys.ts";
+import type { KeyPage, ListedFile } from "./keys.ts";
+import type { OriginNode } from "./origin-node.ts";
+import { SeenNames } from "./seen-names.ts";
+
+export interface ListingParts {
+  readonly node: OriginNode;
+  readonly changes: DirectoryChanges;
+}
+
+interface Place {
+  readonly directory: InodeNumber;
+  readonly mark: OriginMark;
+  readonly bucket: OriginBucket;
+  readonly owner: Owner;
+}
+
+const headsAtOnce = 16;
+/** So many hidden files get their name in the listing that removes their directory. */
+const hiddenMax = 1_000;
+
+async function placeOf({ node }: ListingParts, directory: InodeNumber): Promise<Place | null> {
+  const mark = node.marked(directory)?.mark;
+  if (mark === undefined) return null;
+  const owner = await node.settingOf(mark.id);
+  if (owner.isRemoving) throw new CfsError("IO", "the origin of this directory is being removed");
+  return { directory, mark, owner, bucket: await node.bucketOf(mark.id) };
+}
+
+/** Asks the bucket for one name, and lets the directory follow. */
+export async function checkName(parts: ListingParts, directory: InodeNumber, name: Name): Promise<void> {
+  const place = await placeOf(parts, directory);
+  if (place === null) return;
+  const { mark, bucket, owner } = place;
+  const old = parts.node.parts.engine.shards.ofInode(directory).state.dirent(directory, name);
+  const [object, below] = await Promise.all([bucket.head(mark.key + name), bucket.firstKeys(`${mark.key}${name}/`, 1)]);
+  if (below.length > 0) await parts.changes.take(directory, { directories: [name], files: [] }, owner);
+  else if (object !== null && isUsableObject(object)) await parts.changes.take(directory, { directories: [], files: [{ name, ...object }] }, owner);
+  else if (object === null && old?.kind === "file") await parts.changes.changeFiles(directory, [{ name, ino: old.ino }], [], owner);
+}
+
+export class Listing {
+  readonly #parts: ListingParts;
+  readonly #seen = new SeenNames();
+  readonly #skipped = { count: 0, keys: [] as string[] };
+  readonly #hidden: ListedFile[] = [];
+  /** The directory has been cleared meanwhile, so this listing proves nothing. */
+  isVoid = false;
+
+  constructor(parts: ListingParts) {
+    this.#parts = parts;
+  }
+
+  /** `onPage` hears of each page that is not the last one. */
+  async run(directory: InodeNumber, onPage: () => void): Promise<void> {
+    const { node, changes } = this.#parts;
+    const { team } = node.parts.engine.shards;
+    const hadNames = (node.marked(directory)?.inode.entryCount ?? 0) > 0;
+    const place = await placeOf(this.#parts, directory);
+    if (place === null) return;
+    const { mark, bucket, owner } = place;
+    for (let coming: Promise<KeyPage> | null = bucket.list(mark.key, null); coming !== null;) {
+      const page: KeyPage = await coming;
+      coming = page.token === null || this.isVoid ? null : bucket.list(mark.key, page.token);
+      if (coming !== null) node.own(coming);
+      team.mustLast();
+      if (this.isVoid) return;
+      await this.#takePage(place, page, hadNames);
+      if (coming !== null) onPage();
+    }
+    if (hadNames) await this.#removeUnseen(place);
+    const stillHidden = await changes.take(directory, { directories: [], files: this.#hidden }, owner);
+    for (const { name } of stillHidden) this.#skip(mark.key + name);
+    team.mustLast();
+    await changes.markListed(directory, this.#skipped, () => !this.isVoid);
+  }
+
+  async #takePage({ directory, mark, owner }: Place, page: KeyPage, remembers: boolean): Promise<void> {
+    const names = namesOf(mark.key, page);
+    for (const key of names.skipped) this.#skip(key);
+    for (const file of await this.#parts.changes.take(directory, names, owner)) {
+      if (this.#hidden.length < hiddenMax) this.#hidden.push(file);
+      else this.#skip(mark.key + file.name);
+    }
+    if (!remembers) return;
+    for (const { name } of names.files) this.#seen.add(hashOf({ name, kind: "file" }));
+    for (const name of names.directories) this.#seen.add(hashOf({ name, kind: "directory" }));
+  }
+
+  #skip(key: string): void {
+    if (this.#skipped.count++ < skippedKeysMax) this.#skipped.keys.push(key.slice(0, 1024));
+  }
+
+  async #removeUnseen({ directory, mark, bucket, owner }: Place): Promise<void> {
+    const { node, changes } = this.#parts;
+    for (let cookie = 0; !this.isVoid;) {
+      const entries = await listDirectory(node.parts.engine.shards.ofInode(directory).state, directory, cookie, originItemsMax / 2);
+      const last = entries.at(-1);
+      if (last === undefined) return;
+      const gone: NamedDirent[] = [];
+      await inParallel(entries.filter((entry) => !this.#seen.has(hashOf(entry))), headsAtOnce, async (entry) => {
+        const key = mark.key + entry.name;
+        if (entry.kind === "file" ? (await bucket.head(key)) === null : (await bucket.firstKeys(`${key}/`, 1)).length === 0) gone.push(entry);
+      });
+      await changes.changeFiles(directory, gone.filter(({ kind }) => kind === "file"), [], owner);
+      for (const entry of gone.filter(({ kind }) => kind === "directory")) await changes.removeTree(directory, entry);
+      cookie = last.cookie;
+    }
+  }
+}
+
+function hashOf({ name, kind }: Pick<NamedDirent, "name" | "kind">): number {
+  return nameHash((kind === "directory" ? `${name}/` : name) as Name);
+}

@@ -1,0 +1,121 @@
+/** What the parts of one node share: the engine, the settings, and a bucket for each origin. */
+import { CfsError } from "@cfs/core";
+import type { Clock, InodeNumber, Logger, Random } from "@cfs/core";
+import { isPassing } from "@cfs/engine";
+import type { CallsOf, Ports, Shards } from "@cfs/engine";
+import { originMarkOf } from "@cfs/namespace";
+import type { Inode, OriginChange, OriginMark } from "@cfs/namespace";
+import { newCounts, OriginBucket } from "./bucket.ts";
+import type { RequestCounts } from "./bucket.ts";
+import { decodeSettings } from "./settings.ts";
+import type { BucketAccess, BucketAddress, OriginSetting } from "./settings.ts";
+
+export interface OriginParts {
+  readonly engine: Ports<"shards" | "origin" | "views" | "keep" | "sharing" | "reads" | "work" | "capacity" | "cost" | "workers">;
+  readonly clusterId: string;
+  /** The bucket of the S3 tier. Only the coordinator asks. */
+  readonly tier: () => BucketAddress | null;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface Marked {
+  /** Good until the next command. */
+  readonly inode: Inode;
+  readonly mark: OriginMark;
+}
+
+const accessFields = ["url", "endpoint", "region", "profile"] as const satisfies (keyof BucketAccess)[];
+
+export function changeOriginIn(shards: Shards, shard: number, change: OriginChange): Promise<void> {
+  return shards.commit(shard, { type: "changeOrigin", change }, `shard ${shard + 1} rejected the step "${change.kind}" of an origin`);
+}
+
+/** A program must not take a missing bucket for a missing file, or its rights for its own. */
+export function errorForPrograms(reason: unknown): CfsError {
+  const error = CfsError.from(reason);
+  return error.code === "STALE_HANDLE" || isPassing(error) ? error : new CfsError("IO", error.text, { cause: error, details: error.details });
+}
+
+export class OriginNode {
+  readonly parts: OriginParts;
+  readonly #callsOf: CallsOf<{ originSettings(): readonly OriginSetting[] }>;
+  readonly #buckets = new Map<number, OriginBucket>();
+  readonly #counts = new Map<number, RequestCounts>();
+  readonly #running = new Set<Promise<unknown>>();
+  isClosed = false;
+
+  constructor(parts: OriginParts) {
+    this.parts = parts;
+    this.#callsOf = parts.engine.shards.offer({ originSettings: () => this.settings });
+  }
+
+  /** Exact on the coordinator. Elsewhere they can be behind. */
+  get settings(): readonly OriginSetting[] {
+    return decodeSettings(this.parts.engine.shards.firstReplica.state.origins.settings);
+  }
+
+  async settingOf(id: number): Promise<OriginSetting> {
+    const find = (all: readonly OriginSetting[]): OriginSetting | undefined => all.find((one) => one.id === id);
+    const setting = find(this.settings) ?? find(await this.#callsOf.ofShard(0).originSettings());
+    if (setting === undefined) throw new CfsError("IO", "the origin of this file has been removed");
+    return setting;
+  }
+
+  /** For an inode of this node. Null if it is gone, or has no origin. */
+  marked(ino: InodeNumber): Marked | null {
+    const { state } = this.parts.engine.shards.ofInode(ino);
+    const inode = state.inode(ino);
+    const mark = inode && originMarkOf(state, inode);
+    return inode && mark && { inode, mark };
+  }
+
+  async bucketOf(id: number): Promise<OriginBucket> {
+    const setting = await this.settingOf(id);
+    if (this.isClosed) throw new CfsError("AGAIN", "this server does not serve any more");
+    const open = this.#buckets.get(id);
+    if (open !== undefined && accessFields.every((field) => open.access[field] === setting[field])) return open;
+    if (open !== undefined) this.own(open.close());
+    const bucket = new OriginBucket(this.parts.clock, setting, this.countsOf(id));
+    this.#buckets.set(id, bucket);
+    return bucket;
+  }
+
+  /** Undefined before its first request. */
+  openBucket(id: number): OriginBucket | undefined {
+    return this.#buckets.get(id);
+  }
+
+  countsOf(id: number): RequestCounts {
+    const counts = this.#counts.get(id) ?? newCounts();
+    this.#counts.set(id, counts);
+    return counts;
+  }
+
+  /** Closes what is left of removed origins. */
+  keepOnly(ids: readonly number[]): void {
+    for (const id of [...this.#counts.keys()].filter((known) => !ids.includes(known))) {
+      this.own(this.#buckets.get(id)?.close() ?? Promise.resolve());
+      this.#buckets.delete(id);
+      this.#counts.delete(id);
+    }
+  }
+
+  /** `close` waits for the work. It has told its callers of an expected failure. */
+  own(work: Promise<unknown>): void {
+    const ended = work.catch((reason: unknown) => {
+      if (!(reason instanceof CfsError)) throw reason;
+      this.parts.logger.debug("work of an origin failed", { reason: reason.message });
+    });
+    this.#running.add(ended);
+    // A defect stays an unhandled rejection, which ends the process.
+    void ended.finally(() => this.#running.delete(ended));
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    this.keepOnly([]);
+    while (this.#running.size > 0) await Promise.allSettled([...this.#running]);
+  }
+}
