@@ -22,7 +22,7 @@ const groupsByPath: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "Who may do what": "token tenant person login-provider issuer principal authority encryption audit",
     "Rules for directories": "retention reduce cache discard",
     "Find files and changes": "find top-dirs top-users stale query index feed webhook",
-    "Copies in other places": "tier drill site",
+    "Copies in other places": "tier drill origin site",
   },
 };
 

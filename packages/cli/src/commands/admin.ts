@@ -29,6 +29,7 @@ import { adminPlanCommand } from "./admin-plan.ts";
 import { adminIssuerCommand } from "./admin-issuer.ts";
 import { adminLoginProviderCommand } from "./admin-login-provider.ts";
 import { adminNotifyCommand } from "./admin-notify.ts";
+import { adminOriginCommand } from "./admin-origin.ts";
 import { adminPersonCommand } from "./admin-person.ts";
 import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminPreviewCommand } from "./admin-preview.ts";
@@ -143,6 +144,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSiteCommand(ui, ended))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
+    .addCommand(adminOriginCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
     .addCommand(adminHostCommand(ui))
     .addCommand(adminGatewayCommand(ui))

@@ -1,7 +1,7 @@
 /** `cfs warmup`: fetches files before programs need them, to the servers or to this machine. */
 import { open } from "node:fs/promises";
 import type { TierProgress } from "@cfs/api";
-import { counted, formatBytes } from "@cfs/core";
+import { CfsError, counted, formatBytes } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -22,6 +22,19 @@ interface WarmupFlags extends ServerFlags {
   readonly unpinAll?: true;
 }
 
+/** The tier counts what it has fetched, and an origin also what the drives had already. */
+function summary({ phase, doneBytes, fileCount }: TierProgress): string {
+  const [bytes, files] = [formatBytes(doneBytes), counted(fileCount, "file")];
+  return phase === "caching" ? `cached ${files} with ${bytes}` : `fetched ${bytes} for ${files}`;
+}
+
+/** The servers pass a path without an origin on to the tier. */
+function withOriginHint(reason: unknown, path: string): unknown {
+  if (!(reason instanceof CfsError) || !reason.text.endsWith("has no S3 tier")) return reason;
+  const details = { next: "name a path at or below one of: cfs admin origin status; for the cache of a mount, add --local" };
+  return new CfsError(reason.code, `${path} has no origin, and this file system has no S3 tier`, { cause: reason, details });
+}
+
 async function runWarmup(named: string, flags: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
   const { server, path } = await clusterPath(named, flags.server);
   const found = await pathInMount(await localPath(named, server));
@@ -29,16 +42,18 @@ async function runWarmup(named: string, flags: ServerFlags, ui: Ui, ended: Ended
   await using root = found && (await open(found.mount.mountpoint));
   await root?.sync();
   const steps: TierWork["steps"] = (admin) => admin.warmup({ path });
-  const summary = ({ doneBytes, fileCount }: TierProgress): string => `fetched ${formatBytes(doneBytes)} for ${counted(fileCount, "file")}`;
-  await runTierWork(server, { steps, summary }, ui, ended);
+  await runTierWork(server, { steps, summary }, ui, ended).catch((reason: unknown) => {
+    throw withOriginHint(reason, path);
+  });
 }
 
 export function warmupCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "warmup",
-    description: "bring a file or a tree back from the S3 tier to the drives, or into the cache of a mount",
+    description: "fetch a file or a tree from the S3 tier or its origin to the drives, or into the cache of a mount",
     examples: [
       ["cfs warmup /mnt/cfs/project", "the exit code is 3 if the bucket lacks some data"],
+      ["cfs warmup /data/train", "at or below a directory that shows a bucket"],
       ["cfs warmup /mnt/cfs/imagenet --local", "into the cache of a mount with --cache-dir"],
       ["cfs warmup /mnt/cfs/imagenet/.snapshots/v1 --local --pin", "and keep it there until --unpin"],
       ["cfs warmup /mnt/cfs --pins", "what the cache of this mount keeps"],

@@ -31,3 +31,11 @@ export async function primaryGroup(user: string, signal: AbortSignal): Promise<n
   const [, , , id = ""] = (await runProgram(["getent", "passwd", "--", user], { signal, timeoutMs: 10_000 })).out.split(":");
   return ownerId("group", id, signal);
 }
+
+/** USER or USER:GROUP. A user alone comes with its primary group. */
+export async function ownerOf(text: string, signal: AbortSignal): Promise<{ readonly uid: number; readonly gid: number }> {
+  const [user = "", group = "", ...rest] = text.split(":").map((part) => part.trim());
+  if (user === "" || rest.length > 0) throw new UsageError(`"${shownText(text)}" is not an owner; expected USER or USER:GROUP`);
+  const uid = await ownerId("user", user, signal);
+  return { uid, gid: await (group === "" ? primaryGroup(user, signal) : ownerId("group", group, signal)) };
+}

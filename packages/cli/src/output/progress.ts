@@ -101,7 +101,7 @@ export class Progress {
 }
 
 /** How far a phase is. A total of 0 bytes is unknown, as is a count of null. */
-type PhaseStep =
+export type PhaseStep =
   | { readonly phase: string; readonly doneBytes: number; readonly totalBytes: number }
   | { readonly phase: string; readonly doneCount: number; readonly totalCount: number | null; readonly perSecond?: number | undefined };
 

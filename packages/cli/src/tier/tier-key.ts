@@ -40,10 +40,12 @@ export function keyFileOption(): Option {
   );
 }
 
+export function endpointOption(): Option {
+  return new Option("--s3-endpoint <url>", "another store than AWS, such as https://s3.example.org").argParser(flag(parseEndpoint));
+}
+
 export function withBucketFlags(command: Command): Command {
-  return command
-    .option("--s3-endpoint <url>", "another store than AWS, such as https://s3.example.org", flag(parseEndpoint))
-    .addOption(keyFileOption());
+  return command.addOption(endpointOption()).addOption(keyFileOption());
 }
 
 export function keyFileOf(url: string, { keyFile }: BucketFlags): string {
