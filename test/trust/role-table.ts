@@ -9,7 +9,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
   all: words("enrol enrolByTicket enrolByIdentity renew keyring link nodeList loginBegin loginFinish logout"),
   viewer: words(`
     status health events figures busyTimes space top driveList diskList encryptionStatus maintenanceList workerList timeShow upgradeShow
-    hostList gatewayList volumeList clientList rateList tenantList tierStatus siteStatus indexStatus indexUsers indexAges
+    hostList gatewayList volumeList clientList rateList tenantList tierStatus originStatus siteStatus indexStatus indexUsers indexAges
     policyList trashShow quotaList retentionList reduceList cacheList snapshotList scheduleList scrubShow
   `),
   operator: words(`
@@ -18,7 +18,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     preview rateSet tenantSet keyList kmsList fileInfo indexReset indexQuery indexUsage
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
     snapshotCreate snapshotDiff scheduleSet
-    siteVerify sitePause siteResume siteConflictList tierFlush warmup drill noticeList noticeTest
+    siteVerify sitePause siteResume siteConflictList tierFlush warmup drill originRefresh originEvict noticeList noticeTest
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
     scrubStop volumeChange bucketList bucketSizes bucketCreate
   `),
@@ -26,7 +26,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     shutdown safetySet nodeRemove nodeFail encryptionRotate encryptionConvert clientEvict tenantCreate tenantRemove keyCreate keyRevoke
     kmsAdd kmsCheck kmsSet kmsRemove diskAutoDrain
     retentionSet retentionHold retentionRelease retentionRemove cacheRemove treeDiscard snapshotDelete snapshotRestoreSettings scheduleRemove
-    volumeDelete volumeRollback bucketSet bucketDelete transferPlan
+    volumeDelete volumeRollback bucketSet bucketDelete transferPlan originAdd originRemove
     feedRead feedShow feedSet webhookAdd webhookRemove tierSet tierRemove timeConfirm upgradeFinish noticeAdd noticeRemove
     siteToken siteAdd siteSet sitePromote siteRotate siteRemove siteResolve
     principalSet principalRemove principalList issuerSet issuerRuleSet issuerRemove issuerList authorityList authorityRotate

@@ -100,7 +100,9 @@ async function openServer(stack: AsyncDisposableStack) {
   const data = ["a", "b"].map((name) => join(home, name));
   for (const path of data) mkdirSync(path);
   const store = new MemoryStore();
-  vi.spyOn(S3Store, "open").mockResolvedValue(Object.assign(store, { close: () => undefined }) as unknown as S3Store);
+  // An origin makes requests of its own, and finds an empty bucket.
+  const request = (call: (client: object) => unknown): unknown => call({ listObjectsV2: async () => ({ IsTruncated: false }) });
+  vi.spyOn(S3Store, "open").mockResolvedValue(Object.assign(store, { request, close: () => undefined }) as unknown as S3Store);
   const own = { host: "127.0.0.1", port: 0 };
   const plain = { degraded: false, shardCount: 1, isScattered: false, labels: [], join: null, authoritySecret: null, advertise: [] };
   const server = await startServer(
@@ -111,6 +113,7 @@ async function openServer(stack: AsyncDisposableStack) {
   const client = stack.use(await UnaryClient.open({ clock: systemClock() }, server.address, patiently));
   const origin = `http://127.0.0.1:${server.httpAddress?.port}`;
   await client.call(adminService.tierSet, { url: "s3://bucket/fs", endpoint: origin, key: "k".repeat(43), options: null }, patiently);
+  await client.call(adminService.originAdd, { path: "/data", url: "s3://other", endpoint: origin }, patiently);
   return { client, origin };
 }
 
@@ -143,7 +146,7 @@ test("each worker and queue that fails or hangs shows in the status, a metric an
   };
 
   const names = faults.watches.waits.map(({ name }) => name);
-  expect(names).toEqual(expect.arrayContaining(["packer", "tier-collector", "tier-evictor", "webhooks", "journal", "transactions"]));
+  expect(names).toEqual(expect.arrayContaining(["packer", "tier-collector", "tier-evictor", "origins", "webhooks", "journal", "transactions"]));
   for (const name of names) {
     const isWorker = faults.workers.has(name);
     for (let count = 0; count < 4; count++) {

@@ -47,7 +47,7 @@ export interface Findings {
 }
 
 export interface Audited<Request = never, Reply = never> {
-  /** Its name in the audit log. The log shows the request, except fields named `key`. */
+  /** Its name in the audit log. The log shows the request, without `key` and passwords of URLs. */
   readonly audit: string;
   /**
    * What the history says after "an administrator has". It names fields one by one, so that no

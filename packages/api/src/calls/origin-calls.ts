@@ -1,20 +1,31 @@
 /** The definitions of the admin calls about directories that show a bucket. */
-import type { OriginInfo } from "../generated/messages.ts";
+import { formatBytes } from "@cfs/core";
+import type { OriginAddRequest, OriginInfo } from "../generated/messages.ts";
 import { reading } from "./definition.ts";
 import type { CallsAbout } from "./definition.ts";
-import { publicPart } from "./sentence.ts";
+import { hidden, namesPath, withoutPath } from "./hidden-names.ts";
+import { publicPart, setting, time, withParts } from "./sentence.ts";
 
 /** A prefix and a problem can have the names of files too. */
 function viewedOrigin(origin: OriginInfo): OriginInfo {
   const url = origin.url.replace(/^(s3:\/\/[^/]+).*$/s, "$1");
-  return { ...origin, path: "", url, endpoint: publicPart(origin.endpoint), skippedKeys: [], problem: origin.problem && "(hidden)" };
+  return { ...withoutPath(origin), url, endpoint: publicPart(origin.endpoint), skippedKeys: [], problem: hidden(origin.problem) };
+}
+
+/** The reply has the URL that the server has accepted, which cannot have credentials. */
+function addedText({ path, endpoint, refreshMs, sizeBytes }: OriginAddRequest, { url }: OriginInfo): string {
+  return withParts(`set the origin of ${path} to ${url}`, [
+    endpoint && `endpoint ${publicPart(endpoint)}`,
+    setting("refresh", refreshMs, time),
+    setting("size", sizeBytes, formatBytes),
+  ]);
 }
 
 export const originCalls: CallsAbout<"origin"> = {
-  originAdd: { role: "admin", audit: "add origin", event: ({ path, url }) => `set the origin of ${path} to ${publicPart(url)}` },
+  originAdd: { role: "admin", audit: "add origin", event: addedText },
   originStatus: {
     role: "viewer",
-    needsOperator: ({ path }) => path !== "",
+    needsOperator: namesPath,
     viewed: ({ origins }) => ({ origins: origins.map(viewedOrigin) }),
     ...reading,
     isInDashboard: true,

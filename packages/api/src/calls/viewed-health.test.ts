@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { adminCalls } from "./admin-calls.ts";
 
 const name = "/canary";
-const reasons = ["shards-dark", "worker-stopped", "site-lag", "of-a-later-release"].map((code) => ({
+const reasons = ["shards-dark", "worker-stopped", "site-lag", "origin-fails", "of-a-later-release"].map((code) => ({
   code,
   subject: name,
   text: name,
@@ -23,6 +23,7 @@ test.each([
   ["scheduleList", { schedules: [{ path: name, failure: name }] }],
   ["siteStatus", { sites: [{ path: name, peerPath: name, problem: name, warnings: [name] }] }],
   ["tierStatus", { tier }],
+  ["originStatus", { origins: [{ ...tier, path: name, url: `s3://bucket${name}`, skippedKeys: [name], problem: name }] }],
   ["indexStatus", { index: { problem: name } }],
 ] as const)("a viewer gets no name from %s", (call, reply) => {
   const viewed = adminCalls[call].viewed?.(reply as never);

@@ -33,6 +33,7 @@ const summaries: ReadonlyMap<string, string> = new Map([
   ["worker-stuck", "background work makes no progress"],
   ["key-locked", "no server can open a key"],
   ["tier", "the S3 tier has trouble"],
+  ["origin-fails", "a directory cannot read its bucket"],
   ["notice-fails", "notices do not reach a target"],
   ["notices-not-restored", "the restore has not brought back the targets of notices"],
   ["schedule", "a schedule of snapshots fails"],

@@ -82,3 +82,8 @@ test("only a maintenance that existed has ended", async () => {
   expect(await textOf("maintenanceStop", { number: 3 })).toBe("ended the maintenance of server 3");
   expect(await textOf("maintenanceStop", { number: 3 }, { isUnchanged: true })).toMatch(/of server 3, but there was none$/);
 });
+
+test("an origin is named as the server has stored it", async () => {
+  const request = { path: "/d", url: " S3://b/p/ ", endpoint: "https://s3.example", sizeBytes: 0 };
+  expect(await textOf("originAdd", request, { url: "s3://b/p" })).toBe("set the origin of /d to s3://b/p: endpoint https://s3.example, size none");
+});

@@ -13,7 +13,15 @@ import type { AuditLog } from "./audit-log.ts";
 import { peerName } from "./cluster-trust.ts";
 
 const objectCharsMax = 500;
-const withoutKey = (name: string, value: unknown): unknown => (name === "key" ? "[redacted]" : value);
+/** USER@ or USER:PASSWORD@. A secret of AWS can have slashes, but a port ends at one. */
+const credentials = /(?<=:\/\/)[^\s/:@]*(?::(?!\d+\/)[^\s@]{0,4096})?@/g;
+/** The log has a request before any check has refused it, and an error may repeat it. */
+const withoutCredentials = (text: string): string => text.replaceAll(credentials, "[redacted]@");
+
+function withoutSecrets(name: string, value: unknown): unknown {
+  if (name === "key") return "[redacted]";
+  return (name === "url" || name === "endpoint") && typeof value === "string" ? withoutCredentials(value) : value;
+}
 
 export interface Action {
   readonly who: string;
@@ -38,7 +46,8 @@ function writerOf({ audit, onAction }: Witnesses, call: Audited, request: unknow
   return async (result, reply) => {
     if (!isForwarded && result === (call.endsServer ? "begun" : "ok"))
       onAction({ who, isPerson: identity?.person !== undefined, call, request, reply });
-    await audit?.write({ who, did: call.audit, object: JSON.stringify(request, withoutKey).slice(0, objectCharsMax), result });
+    const object = JSON.stringify(request, withoutSecrets).slice(0, objectCharsMax);
+    await audit?.write({ who, did: call.audit, object, result: withoutCredentials(result) });
   };
 }
 
