@@ -86,6 +86,7 @@ function absentParts(engine: OpenEngine): object {
     blockThreads: { description: "" },
     keys: { isOn: false },
     tier: { lead: null, settings: null },
+    origins: { origins: [], node: { settings: [] } },
     webhooks: { list: [] },
     loopWatch: {},
     budget: smallBudget,

@@ -149,7 +149,7 @@ export async function openService(parts: ServiceParts, { startedMs }: ServiceOpt
   atStop("the watch over the load", () => insight.close());
   const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, turns, spreading, upgrade, autoDrain };
   const calls = openCalls(stack, { ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
-  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status, sites: parts.sites, time: parts.time, upgrade }));
+  return built({ status, calls }, new Metrics(engine, { ...parts, drives, status, upgrade }));
 }
 
 type CallsParts = Omit<ServiceParts, "insight" | "drives"> &

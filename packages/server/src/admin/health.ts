@@ -68,6 +68,7 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
   readonly collectorReasons?: readonly Reason[];
   readonly noticeReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
+  readonly originReasons?: readonly Reason[];
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
   readonly keyReasons?: readonly Reason[];
@@ -377,6 +378,7 @@ export function judgeHealth(facts: HealthFacts): Health {
     ...releaseReasons(facts),
     ...notesOf(facts),
     ...siteReasons,
+    ...(facts.originReasons ?? []),
     ...(facts.collectorReasons ?? []),
     ...(facts.noticeReasons ?? []),
     ...epochReasons,

@@ -10,6 +10,7 @@ import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Ports, Replicas, ScrubFigures } from "@cfs/engine";
 import type { KeepSums } from "@cfs/namespace";
+import type { OriginHost } from "@cfs/origin";
 import type { JsonObject } from "@cfs/rpc";
 import { isChildSession } from "@cfs/session/server";
 import type { Drive, Io } from "@cfs/storage";
@@ -25,11 +26,13 @@ import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived, lonePayload } from "./file-info.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
+import { journalDetails } from "./journal-details.ts";
 import { lockedKeyReasons } from "./key-health.ts";
 import { memoryDetails } from "./memory-details.ts";
 import type { MemoryParts } from "./memory-details.ts";
 import { numberReasons, numberShares } from "./number-health.ts";
 import { withOldFields } from "./old-fields.ts";
+import { originReasons } from "./origin-health.ts";
 import { OverdueFile } from "./overdue-file.ts";
 import { nodesOf, type OwnCallsParts } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
@@ -48,6 +51,7 @@ type StatusPorts = StoragePorts &
 export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly engine: StatusPorts & Ports<"paths">;
   readonly tier: Pick<TierHost, "lead">;
+  readonly origins: Pick<OriginHost, "origins">;
   readonly time: Pick<ClusterTime, "report">;
   readonly upgrade: Pick<Upgrade, "report">;
   readonly notices: Pick<Sight, "reasons">;
@@ -241,8 +245,8 @@ export class NodeStatus {
     });
   }
 
-  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site" | "key"}Reasons`> {
-    const { time, upgrade, notices, sites, reports } = this.#parts;
+  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site" | "origin" | "key"}Reasons`> {
+    const { time, upgrade, notices, sites, origins, reports } = this.#parts;
     const lockedKeys = reports.nodes.map((node) => reports.of(node)?.lockedKeys ?? []);
     return {
       epochReasons: epochReasons(this.epochs),
@@ -250,6 +254,7 @@ export class NodeStatus {
       upgradeReasons: upgradeReasons(upgrade.report),
       noticeReasons: notices.reasons,
       siteReasons: sites.reasons,
+      originReasons: originReasons(origins.origins),
       keyReasons: lockedKeyReasons(lockedKeys, this.#options.clusterId),
     };
   }
@@ -411,7 +416,7 @@ export class NodeStatus {
       space: explainSpace(usage, engine.capacity.report, this.#measured),
       layout: segments.layout,
       codes: rootCodes(engine),
-      journal: this.#journal(),
+      journal: journalDetails(engine),
       packing: { waitingBytes: counts.packBytes, waitingWrites: counts.packWrites, segmentsPacked: counts.packed },
       segments: {
         count: usage.segments,
@@ -456,21 +461,6 @@ export class NodeStatus {
       connectedMs: Math.floor(clock.monotonicMs() - sinceMs),
       sinceUptimeMs: Math.max(0, Math.floor(sinceMs - this.#options.startedMs)),
     }));
-  }
-
-  #journal(): NodeDetails["journal"] {
-    const { log, overview } = this.#parts.engine;
-    const files = log.files();
-    let bytes = 0;
-    for (const { sizeBytes, driveIds } of files) bytes += sizeBytes * driveIds.length;
-    const { pendingBytes } = log.statistics.journal;
-    return {
-      appliedIndex: overview.counts.appliedIndex,
-      pendingBytes,
-      files: files.length,
-      bytes,
-      copies: files.at(-1)?.driveIds.length ?? 0,
-    };
   }
 
   get #measured(): MeasuredSpace {

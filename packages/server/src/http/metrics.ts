@@ -10,9 +10,11 @@ import type { ClusterDrives, ClusterTime, Upgrade } from "@cfs/cluster";
 import type { Ports } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
+import type { OriginHost } from "@cfs/origin";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
 import { numberShares } from "../admin/number-health.ts";
+import { addOriginMetrics } from "../admin/origin-health.ts";
 import { ratesOf } from "../admin/rate-calls.ts";
 import { tenantFigures } from "../admin/tenant-health.ts";
 import type { TenantFigures } from "../admin/tenant-health.ts";
@@ -36,6 +38,7 @@ export interface ClusterParts {
   readonly time: Pick<ClusterTime, "report">;
   readonly upgrade: Pick<Upgrade, "report">;
   readonly sites: Pick<SiteHost, "list">;
+  readonly origins: Pick<OriginHost, "origins">;
 }
 
 type Read = () => number;
@@ -70,6 +73,7 @@ export class Metrics {
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);
+    addOriginMetrics(this.#set, () => cluster.origins.origins);
     this.#addRates();
     this.#addTenants();
     this.#addSnapshots(cluster);

@@ -23,7 +23,8 @@ function filesOf({ reasons, isCurrent }: ClusterSight): string {
   if (critical.some(({ text }) => text.includes("cannot be read"))) return "some files cannot be read";
   if (critical.length > 0 || reasons.some(({ code }) => code === "key-locked")) return "some files may not be readable";
   if (!isCurrent) return "not all files are checked yet";
-  return reasons.some(({ code }) => code === "tier") ? "all files on the drives are readable" : "all files are readable";
+  const isBucketAway = reasons.some(({ code }) => code === "tier" || code === "origin-fails");
+  return isBucketAway ? "all files on the drives are readable" : "all files are readable";
 }
 
 export function clusterStanding(sight: ClusterSight): Standing {
