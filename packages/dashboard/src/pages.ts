@@ -19,6 +19,7 @@ import { LoadPanel } from "./panels/load.tsx";
 import { LoginsPanel } from "./panels/logins.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { NoticedDrivePanel, NoticesPanel } from "./panels/notices.tsx";
+import { OriginsPanel } from "./panels/origins.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { PoliciesPanel } from "./panels/policies.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
@@ -82,7 +83,7 @@ export const pages: readonly Page[] = [
     path: "space",
     title: "Space",
     icon: "space",
-    panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel, DiscardsPanel],
+    panels: [TrendPanel, SpacePartsPanel, ClassesPanel, ReducePanel, QuotasPanel, TierPanel, OriginsPanel, CachesPanel, DiscardsPanel],
   },
   {
     path: "files",
