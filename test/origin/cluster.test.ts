@@ -61,7 +61,7 @@ mounted("moto has the objects", { timeout: 120_000 }, () =>
     for (const [key, bytes] of Object.entries(objects)) await put(key, bytes);
     await bed.add({ endpoint: moto.endpoint, refreshMs: 3_600_000 });
     await bed.job("originRefresh", "/data", true);
-    await bed.must("admin", "snapshot", "create", "/", "before");
+    await bed.must("admin", "snapshot", "create", "/", "--name", "before");
     await put("older", Buffer.from("newer"));
     await bed.job("originRefresh");
     store.close();

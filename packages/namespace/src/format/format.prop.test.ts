@@ -7,6 +7,8 @@ import { bookCodec } from "../transaction/transaction-format.ts";
 import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
 import * as dedupe from "../dedupe/dedupe-format.ts";
+import * as origin from "../origins/origin-format.ts";
+import * as ofOrigin from "../testing/origin-arbitraries.ts";
 import * as ofDedupe from "../testing/dedupe-arbitraries.ts";
 import * as references from "../references/reference-format.ts";
 import * as ofReferences from "../testing/reference-arbitraries.ts";
@@ -89,6 +91,11 @@ const forms: Readonly<Record<string, Form>> = {
   },
   trashSettings: { values: trashSettings, ...trash.trashSettingsCodec },
   tree: { values: ofQuotas.trees, ...tree.treeCodec },
+  originMark: { values: ofOrigin.marks, ...origin.originMarkCodec },
+  originSums: { values: ofOrigin.sums, ...origin.originSumsCodec },
+  originFill: { values: ofOrigin.fills, ...origin.fillCodec },
+  skippedKeys: { values: ofOrigin.skipped, ...origin.skippedKeysCodec },
+  originCommand: { values: ofOrigin.commands, encode: encodeCommand, decode: decodeCommand },
   dedupeHead: { values: ofDedupe.heads, ...dedupe.dedupeHeadCodec },
   queuedFile: { values: ofDedupe.queuedFiles, ...dedupe.waitingFileCodec },
   indexEntry: { values: ofDedupe.indexEntries, ...dedupe.indexEntryCodec },
