@@ -88,14 +88,17 @@ export class Listing {
     await changes.markListed(directory, this.#skipped, () => !this.isVoid);
   }
 
-  async #takePage({ directory, mark, owner }: Place, page: KeyPage, remembers: boolean): Promise<void> {
+  async #takePage({ directory, mark, owner }: Place, page: KeyPage, hadNames: boolean): Promise<void> {
     const names = namesOf(mark.key, page);
     for (const key of names.skipped) this.#skip(key);
+    // An earlier page has brought such a file. The next listing counts one that was there before.
+    const { state } = this.#parts.node.parts.engine.shards.ofInode(directory);
+    if (!hadNames) for (const name of names.directories) if (state.dirent(directory, name)?.kind === "file") this.#skip(mark.key + name);
     for (const file of await this.#parts.changes.take(directory, names, owner)) {
       if (this.#hidden.length < hiddenMax) this.#hidden.push(file);
       else this.#skip(mark.key + file.name);
     }
-    if (!remembers) return;
+    if (!hadNames) return;
     for (const { name } of names.files) this.#seen.add(hashOf({ name, kind: "file" }));
     for (const name of names.directories) this.#seen.add(hashOf({ name, kind: "directory" }));
   }
