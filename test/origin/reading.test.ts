@@ -14,7 +14,8 @@ const slow = { timeout: 120_000 };
 const mib = 1 << 20;
 
 const isWhole = async (path, key, sizeBytes) => (await readFile(path)).equals(computedBytes(key, 0, sizeBytes));
-const shell = async (script, cwd) => expect(await run("sh", ["-ec", `cd "$0"; ${script}`, cwd], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
+const shell = async (script, cwd) =>
+  expect(await run("sh", ["-ec", `cd "$0"; ${script}`, cwd], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
 
 mounted("each first read gives the object, and nothing changes the bucket", slow, () =>
   withOriginBed({}, async (bed) => {
@@ -28,7 +29,13 @@ mounted("each first read gives the object, and nothing changes the bucket", slow
     bucket.put("other", 5);
     expect(await bed.add({ url: "S3://bucket//set/", uid: 7, gid: 8 })).toMatchObject({ path: "/data", url: "s3://bucket/set" });
 
-    expect(await stat(bed.at("d/e/large"))).toMatchObject({ size: sizes["d/e/large"], blocks: 43_009, uid: 7, gid: 8, mtimeMs: 1_767_323_045_000 });
+    expect(await stat(bed.at("d/e/large"))).toMatchObject({
+      size: sizes["d/e/large"],
+      blocks: 43_009,
+      uid: 7,
+      gid: 8,
+      mtimeMs: 1_767_323_045_000,
+    });
     for (const [key, sizeBytes] of Object.entries(sizes)) expect(await isWhole(bed.at(key), `set/${key}`, sizeBytes), key).toBe(true);
     for (const [key, script] of Object.entries(doors)) {
       await shell(script, mnt);

@@ -319,5 +319,13 @@ export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenure
 export { withoutReap } from "./operations/link-unlink.ts";
 export { hasOrigin, isFromBucket, isOriginTop, isUnlisted, originName, shownAllocatedBytes } from "./origins/origin-marks.ts";
 export { evictedBytesMax, noOriginSums, originItemsMax, skippedKeysMax } from "./origins/origin-records.ts";
-export type { ImportedFile, OriginChange, OriginMark, OriginRange, OriginSums, RemovedFile, SkippedKeys } from "./origins/origin-records.ts";
+export type {
+  ImportedFile,
+  OriginChange,
+  OriginMark,
+  OriginRange,
+  OriginSums,
+  RemovedFile,
+  SkippedKeys,
+} from "./origins/origin-records.ts";
 export { bytesOfRanges, originMarkOf } from "./origins/origin-state.ts";

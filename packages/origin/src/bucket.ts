@@ -105,7 +105,10 @@ export class OriginBucket {
       if (page.IsTruncated === undefined && page.Name === undefined) throw new Error("its answer is no listing of S3");
       if (token === undefined || token === "" || token === query.ContinuationToken) throw new Error("its listing does not go on");
       return {
-        objects: (page.Contents ?? []).map((one) => ({ key: keyOf(page.EncodingType, one.Key), ...factsOf(one.Size, one.ETag, one.LastModified) })),
+        objects: (page.Contents ?? []).map((one) => ({
+          key: keyOf(page.EncodingType, one.Key),
+          ...factsOf(one.Size, one.ETag, one.LastModified),
+        })),
         prefixes: (page.CommonPrefixes ?? []).map(({ Prefix }) => keyOf(page.EncodingType, Prefix)),
         token,
       };
@@ -133,7 +136,8 @@ export class OriginBucket {
       try {
         const { Body, ContentLength, ContentRange, ETag } = await client.getObject({ Bucket, ...request });
         const isRange = ContentRange === undefined ? lengthBytes === sizeBytes : ContentRange === `bytes ${bounds}/${sizeBytes}`;
-        if (etagOf(ETag) === etag && isRange && (ContentLength ?? lengthBytes) === lengthBytes) return await bodyOf(Body as Readable, lengthBytes);
+        if (etagOf(ETag) === etag && isRange && (ContentLength ?? lengthBytes) === lengthBytes)
+          return await bodyOf(Body as Readable, lengthBytes);
         (Body as Readable).destroy();
         if (ETag !== undefined && etagOf(ETag) !== etag) return null;
         return new CfsError("IO", `the store has not answered with bytes ${bounds} of ${shownName(key)} and their ETag`, {
@@ -156,7 +160,9 @@ export class OriginBucket {
       try {
         // The versions of the key itself come first.
         const page = await client.listObjectVersions({ Bucket, Prefix: textOfBytes(key), MaxKeys: pageKeys, EncodingType: "url" });
-        const found = page.Versions?.find((one) => keyOf(page.EncodingType, one.Key) === key && etagOf(one.ETag) === etag && one.Size === sizeBytes);
+        const found = page.Versions?.find(
+          (one) => keyOf(page.EncodingType, one.Key) === key && etagOf(one.ETag) === etag && one.Size === sizeBytes,
+        );
         return found?.VersionId ?? null;
       } catch (reason) {
         if ([400, 403, 404, 405, 501].includes(statusOf(reason))) return null;

@@ -74,13 +74,21 @@ export class DirectoryChanges {
     };
     const isDirectory = (name: Name): boolean => state.dirent(directory, name)?.kind === "directory";
     await state.prefetch([...directories, ...files.map(({ name }) => name)], etagOf);
-    for (const some of slicesOf(directories.filter((name) => !isDirectory(name)), directoriesPerLease)) {
+    for (const some of slicesOf(
+      directories.filter((name) => !isDirectory(name)),
+      directoriesPerLease,
+    )) {
       await this.changeFiles(directory, some.flatMap(fileAt), [], owner);
       await this.makeDirectories(directory, some, owner);
     }
     const changed = files.filter(({ name, sizeBytes, etag }) => !isDirectory(name) && etagOf(name) !== `${sizeBytes} ${etag}`);
     for (const some of slicesOf(changed, originItemsMax))
-      await this.changeFiles(directory, some.flatMap(({ name }) => fileAt(name)), some, owner);
+      await this.changeFiles(
+        directory,
+        some.flatMap(({ name }) => fileAt(name)),
+        some,
+        owner,
+      );
     return files.filter(({ name }) => isDirectory(name));
   }
 
@@ -123,7 +131,11 @@ export class DirectoryChanges {
         const command = { type: "makeNode", ...node, caller: { uid, gid, groups: null }, time: clock.wallTime() } as const;
         return unless(["EXISTS"], () => shards.commit(home, command, "a directory was not made"));
       };
-      await inParallel(nodes.filter(({ isLocal }) => isLocal), directoriesPerLease, make);
+      await inParallel(
+        nodes.filter(({ isLocal }) => isLocal),
+        directoriesPerLease,
+        make,
+      );
       for (const node of nodes.filter(({ isLocal }) => !isLocal)) await make(node);
     });
   }

@@ -88,7 +88,8 @@ export class DirectoryLooks {
     if (checks !== undefined) await waitAtMost(clock, patienceMs, Promise.allSettled(checks.values()));
     const run = this.#leftMs(directory, refreshMs) > 0 ? null : this.#run(directory);
     const isWorthWaiting = run !== null && !isLoading() && node.openBucket(mark.id)?.isAway !== true;
-    if (isWorthWaiting && this.#nowMs < run.beganMs + patienceMs) await waitAtMost(clock, run.beganMs + patienceMs - this.#nowMs, run.ended);
+    if (isWorthWaiting && this.#nowMs < run.beganMs + patienceMs)
+      await waitAtMost(clock, run.beganMs + patienceMs - this.#nowMs, run.ended);
     const leftMs = this.#leftMs(directory, refreshMs);
     return leftMs > 0 ? leftMs : Math.min(refreshMs, shortMs);
   }

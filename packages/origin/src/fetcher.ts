@@ -99,7 +99,10 @@ export class Fetcher {
   /** Resolves when the drives have the range. */
   async warm({ ino, offsetBytes, lengthBytes }: OriginRange): Promise<void> {
     const file = this.#fileAt(ino, live);
-    const [first, end] = [Math.floor(offsetBytes / blockBytes), Math.min(blockCountOf(file), Math.ceil((offsetBytes + lengthBytes) / blockBytes))];
+    const [first, end] = [
+      Math.floor(offsetBytes / blockBytes),
+      Math.min(blockCountOf(file), Math.ceil((offsetBytes + lengthBytes) / blockBytes)),
+    ];
     const keys = Array.from({ length: Math.max(0, end - first) }, (_, at) => keyOf(file, first + at));
     for (const key of keys) this.#dropUnfilled(key);
     this.#request(file, first, end);
@@ -178,7 +181,12 @@ export class Fetcher {
       throw reason;
     };
     this.#comingBytes += costBytes;
-    node.own(this.#budget.run(costBytes, fetchAndFill).catch(onError).finally(() => (this.#comingBytes -= costBytes)));
+    node.own(
+      this.#budget
+        .run(costBytes, fetchAndFill)
+        .catch(onError)
+        .finally(() => (this.#comingBytes -= costBytes)),
+    );
   }
 
   async #get({ ino, sizeBytes, mark, isLive }: File, first: number, end: number): Promise<Uint8Array> {

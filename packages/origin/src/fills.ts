@@ -81,7 +81,11 @@ export class Fills {
       const { segment, extents } = await engine.work.writer.write(ranges.map(({ bytes, ...range }) => ({ ...range, views: [bytes] })));
       const pieces = ranges.flatMap(({ ino, offsetBytes, lengthBytes }, at) => {
         let endBytes = offsetBytes;
-        const own = (extents[at] ?? []).map((extent) => ({ ino, offsetBytes: (endBytes += extent.lengthBytes) - extent.lengthBytes, ...extent }));
+        const own = (extents[at] ?? []).map((extent) => ({
+          ino,
+          offsetBytes: (endBytes += extent.lengthBytes) - extent.lengthBytes,
+          ...extent,
+        }));
         assert(endBytes === offsetBytes + lengthBytes, "a segment has all bytes of its pieces");
         return own;
       });

@@ -5,7 +5,10 @@ import { bytesOfText, decodeKey, namesOf } from "./keys.ts";
 import { SeenNames } from "./seen-names.ts";
 import { cleanEndpoint, cleanUrl, overlaps } from "./settings.ts";
 
-const parts = fc.oneof(fc.constantFrom("p/", "/", ".", "..", "\0", "\xff", "a".repeat(200)), fc.string({ unit: "binary" }).map(bytesOfText));
+const parts = fc.oneof(
+  fc.constantFrom("p/", "/", ".", "..", "\0", "\xff", "a".repeat(200)),
+  fc.string({ unit: "binary" }).map(bytesOfText),
+);
 const keys = fc.array(fc.array(parts, { maxLength: 4 }).map((some) => some.join("")));
 
 test("each key is one part of a path, or is skipped", () =>
@@ -31,7 +34,15 @@ test("a listing may write a space in both ways", () =>
 test("the names of a listing are found again over several runs", () => {
   const seen = new SeenNames();
   for (let at = 600_000; at > 0; at -= 2) seen.add(at * 1e9);
-  expect([0, 1, 2, 300_000, 599_999, 600_000, 600_002].map((at) => seen.has(at * 1e9))).toEqual([false, false, true, true, false, true, false]);
+  expect([0, 1, 2, 300_000, 599_999, 600_000, 600_002].map((at) => seen.has(at * 1e9))).toEqual([
+    false,
+    false,
+    true,
+    true,
+    false,
+    true,
+    false,
+  ]);
 });
 
 test("ordinary spellings name the same place", () => {

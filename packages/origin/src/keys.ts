@@ -44,7 +44,9 @@ export function textOfBytes(bytes: string): string {
 
 /** As a listing with `encoding-type=url` has it. */
 export function decodeKey(encoded: string): string {
-  return bytesOfText(encoded).replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) => (hex === undefined ? " " : String.fromCharCode(Number.parseInt(hex, 16))));
+  return bytesOfText(encoded).replace(/\+|%([\da-f]{2})/gi, (_, hex?: string) =>
+    hex === undefined ? " " : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
 }
 
 /** Mounts give `.snapshots` their own meaning, and servers hide and delete drafts. */
@@ -55,7 +57,9 @@ export function isUsableName(name: string): name is Name {
 
 /** Without an ETag no read could tell one version from the next. */
 export function isUsableObject({ sizeBytes, etag }: ObjectFacts): boolean {
-  return Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 && sizeBytes <= fileSizeMax && /^[!#-~]+$/.test(etag) && etag.length <= etagBytesMax;
+  return (
+    Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 && sizeBytes <= fileSizeMax && /^[!#-~]+$/.test(etag) && etag.length <= etagBytesMax
+  );
 }
 
 export function namesOf(prefix: string, { objects, prefixes }: KeyPage): NamePage {

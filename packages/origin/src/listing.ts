@@ -48,7 +48,8 @@ export async function checkName(parts: ListingParts, directory: InodeNumber, nam
   const old = parts.node.parts.engine.shards.ofInode(directory).state.dirent(directory, name);
   const [object, below] = await Promise.all([bucket.head(mark.key + name), bucket.firstKeys(`${mark.key}${name}/`, 1)]);
   if (below.length > 0) await parts.changes.take(directory, { directories: [name], files: [] }, owner);
-  else if (object !== null && isUsableObject(object)) await parts.changes.take(directory, { directories: [], files: [{ name, ...object }] }, owner);
+  else if (object !== null && isUsableObject(object))
+    await parts.changes.take(directory, { directories: [], files: [{ name, ...object }] }, owner);
   else if (object === null && old?.kind === "file") await parts.changes.changeFiles(directory, [{ name, ino: old.ino }], [], owner);
 }
 
@@ -114,11 +115,21 @@ export class Listing {
       const last = entries.at(-1);
       if (last === undefined) return;
       const gone: NamedDirent[] = [];
-      await inParallel(entries.filter((entry) => !this.#seen.has(hashOf(entry))), headsAtOnce, async (entry) => {
-        const key = mark.key + entry.name;
-        if (entry.kind === "file" ? (await bucket.head(key)) === null : (await bucket.firstKeys(`${key}/`, 1)).length === 0) gone.push(entry);
-      });
-      await changes.changeFiles(directory, gone.filter(({ kind }) => kind === "file"), [], owner);
+      await inParallel(
+        entries.filter((entry) => !this.#seen.has(hashOf(entry))),
+        headsAtOnce,
+        async (entry) => {
+          const key = mark.key + entry.name;
+          if (entry.kind === "file" ? (await bucket.head(key)) === null : (await bucket.firstKeys(`${key}/`, 1)).length === 0)
+            gone.push(entry);
+        },
+      );
+      await changes.changeFiles(
+        directory,
+        gone.filter(({ kind }) => kind === "file"),
+        [],
+        owner,
+      );
       for (const entry of gone.filter(({ kind }) => kind === "directory")) await changes.removeTree(directory, entry);
       cookie = last.cookie;
     }

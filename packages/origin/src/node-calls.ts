@@ -51,7 +51,10 @@ function reportOf(node: OriginNode, id: number): NodeReport {
   const stored = sumOf([noOriginSums, ...node.parts.engine.shards.list.map(({ state }) => state.origins.sums(id))]);
   const error = node.openBucket(id)?.problem ?? null;
   const next = error?.details["next"];
-  return { sums: { ...stored, ...node.countsOf(id) }, problem: error === null ? "" : next === undefined ? error.text : `${error.text}; ${next}` };
+  return {
+    sums: { ...stored, ...node.countsOf(id) },
+    problem: error === null ? "" : next === undefined ? error.text : `${error.text}; ${next}`,
+  };
 }
 
 export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): NodeCalls {
@@ -64,7 +67,8 @@ export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): No
     originSkipped: async (id) => {
       const keys: string[] = [];
       for (const { state } of engine.shards.list.filter((shard) => shard.state.origins.sums(id).skippedCount > 0))
-        if (keys.length < shownKeysMax) keys.push(...(await state.origins.listSkipped(id, shownKeysMax)).flatMap((skipped) => skipped.keys));
+        if (keys.length < shownKeysMax)
+          keys.push(...(await state.origins.listSkipped(id, shownKeysMax)).flatMap((skipped) => skipped.keys));
       return keys.slice(0, shownKeysMax);
     },
     originMark: (ino) => node.marked(ino)?.mark ?? null,

@@ -18,7 +18,13 @@ async function detailsOf({ keeper, callsOf }: OriginHost, id: number): Promise<O
   const report = (await keeper.gather()).find(({ setting }) => setting.id === id);
   if (report === undefined) throw new CfsError("NOT_FOUND", "the origin has been removed");
   const keys = report.sums.skippedCount === 0 ? [] : (await callsOf.everywhere((calls) => calls.originSkipped(id))).flat();
-  return { ...(await keeper.infoOf(report)), skippedKeys: keys.toSorted().slice(0, shownKeysMax).map((key) => shownName(key)) };
+  return {
+    ...(await keeper.infoOf(report)),
+    skippedKeys: keys
+      .toSorted()
+      .slice(0, shownKeysMax)
+      .map((key) => shownName(key)),
+  };
 }
 
 /** `warmElsewhere` gets the paths without an origin. */

@@ -25,12 +25,18 @@ async function isListed(host: OriginHost, directory: InodeNumber): Promise<boole
 
 export async function refresh(host: OriginHost, { signal, progress }: Job, target: Target, isAll: boolean): Promise<void> {
   if (target.kind !== "directory")
-    throw new CfsError("NOT_DIRECTORY", `${shownName(target.path)} is not a directory`, { details: { next: "name the directory that it is in" } });
+    throw new CfsError("NOT_DIRECTORY", `${shownName(target.path)} is not a directory`, {
+      details: { next: "name the directory that it is in" },
+    });
   progress.phase = "listing";
   const enter = async (directory: InodeNumber): Promise<boolean> => {
     if (!isAll && directory !== target.ino && !(await isListed(host, directory))) return false;
     const calls = host.callsOf.pinned().ofInode(directory);
-    for (let sinceMs = await calls.originRefresh(directory, null); sinceMs !== null; sinceMs = await calls.originRefresh(directory, sinceMs))
+    for (
+      let sinceMs = await calls.originRefresh(directory, null);
+      sinceMs !== null;
+      sinceMs = await calls.originRefresh(directory, sinceMs)
+    )
       signal.throwIfAborted();
     return true;
   };
@@ -39,7 +45,8 @@ export async function refresh(host: OriginHost, { signal, progress }: Job, targe
 
 function* stepsOf(files: readonly { readonly ino: InodeNumber; readonly sizeBytes: number }[]): Generator<OriginRange> {
   for (const { ino, sizeBytes } of files)
-    for (let at = 0; at < sizeBytes; at += warmStepBytes) yield { ino, offsetBytes: at, lengthBytes: Math.min(warmStepBytes, sizeBytes - at) };
+    for (let at = 0; at < sizeBytes; at += warmStepBytes)
+      yield { ino, offsetBytes: at, lengthBytes: Math.min(warmStepBytes, sizeBytes - at) };
 }
 
 export async function warmUp(host: OriginHost, { signal, progress }: Job, target: Target): Promise<void> {
@@ -56,7 +63,9 @@ export async function warmUp(host: OriginHost, { signal, progress }: Job, target
   const roomBytes = Math.min(target.setting.sizeBytes || Infinity, cachedBytes + capacity.availableBytes);
   if (progress.totalBytes > roomBytes) {
     const text = `${shownName(target.path)} has ${formatBytes(progress.totalBytes)}, and the cache holds at most ${formatBytes(roomBytes)}`;
-    throw new CfsError("NO_SPACE", text, { details: { next: "warm up a part of it, or raise --size; programs can read all of it anyway" } });
+    throw new CfsError("NO_SPACE", text, {
+      details: { next: "warm up a part of it, or raise --size; programs can read all of it anyway" },
+    });
   }
   progress.phase = "fetching";
   const warm = async (range: OriginRange): Promise<void> => {
@@ -78,7 +87,11 @@ export function evict(host: OriginHost, { signal, progress }: Job, target: Targe
   progress.phase = "evicting";
   const take: Visitor["take"] = async (inos) => {
     const [first] = inos;
-    for (let bytes: number | null = 0; first !== undefined && bytes !== null; bytes = await host.callsOf.ofInode(first).originEvictFiles(inos)) {
+    for (
+      let bytes: number | null = 0;
+      first !== undefined && bytes !== null;
+      bytes = await host.callsOf.ofInode(first).originEvictFiles(inos)
+    ) {
       signal.throwIfAborted();
       progress.doneBytes += bytes;
     }
@@ -91,7 +104,9 @@ export function evict(host: OriginHost, { signal, progress }: Job, target: Targe
 export async function remove(host: OriginHost, { signal, progress }: Job, { ino, path, setting }: Target): Promise<void> {
   const { keeper, changes, callsOf } = host;
   if (ino !== setting.root)
-    throw new CfsError("INVALID", `${shownName(path)} lies inside an origin`, { details: { next: "name its top; see: cfs admin origin status" } });
+    throw new CfsError("INVALID", `${shownName(path)} lies inside an origin`, {
+      details: { next: "name its top; see: cfs admin origin status" },
+    });
   const sums = (await keeper.gather()).find((report) => report.setting.id === setting.id)?.sums;
   progress.phase = "removing";
   await keeper.turns.run(async () => {
@@ -101,7 +116,11 @@ export async function remove(host: OriginHost, { signal, progress }: Job, { ino,
   // A server that has not heard of the removal yet may still list.
   for (let attempt = 1; ; attempt++) {
     await changes.clear(ino, { signal, onFiles: (count) => (progress.fileCount += count) });
-    const unmark = (): Promise<boolean> => callsOf.ofInode(ino).originMarkTop(ino, null).then(() => true);
+    const unmark = (): Promise<boolean> =>
+      callsOf
+        .ofInode(ino)
+        .originMarkTop(ino, null)
+        .then(() => true);
     if (await unless(attempt < attemptsMax ? ["NOT_EMPTY"] : [], unmark)) break;
   }
   await keeper.turns.run(() => keeper.forget(setting.id));

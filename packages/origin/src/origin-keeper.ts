@@ -41,7 +41,10 @@ export class OriginKeeper {
   /** Inside a turn. Null removes the origin. */
   async store(id: number, setting: OriginSetting | null): Promise<void> {
     const others = this.#node.settings.filter((one) => one.id !== id);
-    await changeOriginIn(this.turns.shards, 0, { kind: "settings", settings: encodeSettings(setting === null ? others : [...others, setting]) });
+    await changeOriginIn(this.turns.shards, 0, {
+      kind: "settings",
+      settings: encodeSettings(setting === null ? others : [...others, setting]),
+    });
   }
 
   /** Inside a turn, when the origin has no file any more. */

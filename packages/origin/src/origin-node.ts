@@ -35,7 +35,9 @@ export function changeOriginIn(shards: Shards, shard: number, change: OriginChan
 /** A program must not take a missing bucket for a missing file, or its rights for its own. */
 export function errorForPrograms(reason: unknown): CfsError {
   const error = CfsError.from(reason);
-  return error.code === "STALE_HANDLE" || isPassing(error) ? error : new CfsError("IO", error.text, { cause: error, details: error.details });
+  return error.code === "STALE_HANDLE" || isPassing(error)
+    ? error
+    : new CfsError("IO", error.text, { cause: error, details: error.details });
 }
 
 export class OriginNode {

@@ -50,7 +50,8 @@ export async function targetAt(host: OriginHost, text: string, signal: AbortSign
     if (dirent === null) throw reason;
     found = { ...dirent, path: posix.join(parent.path, name) };
   }
-  const mark = found.ino === rootInode || host.node.settings.length === 0 ? null : await host.callsOf.ofInode(found.ino).originMark(found.ino);
+  const mark =
+    found.ino === rootInode || host.node.settings.length === 0 ? null : await host.callsOf.ofInode(found.ino).originMark(found.ino);
   return mark && { ...found, setting: await host.node.settingOf(mark.id) };
 }
 

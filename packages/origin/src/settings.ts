@@ -59,8 +59,11 @@ export function cleanEndpoint(text: string): string {
   const url = URL.parse(endpoint);
   if (url !== null && url.username + url.password !== "")
     throw new CfsError("INVALID", "an endpoint must not have credentials", { details: { next: "write them into ~/.aws/credentials" } });
-  if (endpoint === "" || url?.protocol === "http:" || url?.protocol === "https:") return endpoint.replace(/^https?/i, (scheme) => scheme.toLowerCase());
-  throw new CfsError("INVALID", `${shownText(endpoint)} is not an endpoint`, { details: { next: "write http://HOST:PORT or https://HOST" } });
+  if (endpoint === "" || url?.protocol === "http:" || url?.protocol === "https:")
+    return endpoint.replace(/^https?/i, (scheme) => scheme.toLowerCase());
+  throw new CfsError("INVALID", `${shownText(endpoint)} is not an endpoint`, {
+    details: { next: "write http://HOST:PORT or https://HOST" },
+  });
 }
 
 /** The prefix is bytes, and ends with a slash unless it is empty. */

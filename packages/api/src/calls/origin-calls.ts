@@ -14,7 +14,7 @@ export const originCalls: CallsAbout<"origin"> = {
   originAdd: { role: "admin", audit: "add origin", event: ({ path, url }) => `set the origin of ${path} to ${publicPart(url)}` },
   originStatus: {
     role: "viewer",
-    needsOperator: ({ path }) => path !== "",
+    needsOperator: ({ path }) => path !== "" && "a path",
     viewed: ({ origins }) => ({ origins: origins.map(viewedOrigin) }),
     ...reading,
     isInDashboard: true,

@@ -23,7 +23,17 @@ export interface SessionPortsParts extends Pick<SegmentWorkParts, "directReads">
   readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
 }
 
-type Questions = "endSession" | "borrowCounts" | "findPath" | "findSnapshots" | "findStep" | "holdView" | "lookAtOrigin" | "watch" | "trash" | "quotas";
+type Questions =
+  | "endSession"
+  | "borrowCounts"
+  | "findPath"
+  | "findSnapshots"
+  | "findStep"
+  | "holdView"
+  | "lookAtOrigin"
+  | "watch"
+  | "trash"
+  | "quotas";
 
 /** A mount that ends waits for its requests, so they are short. */
 const watchWaitMs = 1_000;

@@ -82,7 +82,8 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   if (dirent === null) return fail("NOT_FOUND");
   const victim = state.inode(dirent.ino);
   if (victim === null) return fail("CORRUPT");
-  const error = originNameError(context, parent, victim) ?? removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
+  const error =
+    originNameError(context, parent, victim) ?? removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
   if (error !== null) return fail(error);
 
   state.setDirent(parent.ino, command.name, null);

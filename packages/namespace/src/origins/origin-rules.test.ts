@@ -24,7 +24,7 @@ class Bed extends Shell {
 
   /** The client gives its lease back first. */
   must(change) {
-    this.world.client.inodes.clear();
+    for (const records of [this.world.client.inodes, this.world.client.dirents]) records.clear();
     this.world.must({ type: "changeOrigin", change });
   }
 
@@ -89,7 +89,11 @@ test("a replaced file stays for the session that has it open", async () => {
   const bed = new Bed();
   const ino = bed.world.newInode();
   bed.files([{ name: "f", ino: bed.file, heir: clientId }], [{ name: "f", ino, sizeBytes: 1, mtime: { sec: 6, nsec: 0 }, etag: "g" }]);
-  expect([bed.world.server.dirent(bed.top, "f")?.ino, bed.world.server.orphan(bed.file), bed.kinds()]).toEqual([ino, clientId, ["300 origin"]]);
+  expect([bed.world.server.dirent(bed.top, "f")?.ino, bed.world.server.orphan(bed.file), bed.kinds()]).toEqual([
+    ino,
+    clientId,
+    ["300 origin"],
+  ]);
   await bed.world.check();
 });
 
@@ -105,7 +109,15 @@ test("no client changes an origin, or shares its holes", () => {
     bed.link(own, "g", top),
   ];
   expect(new Set(refused)).toEqual(new Set([errnoByCode.READ_ONLY]));
-  const copy = { source: file, sourceOffsetBytes: 0, target: own, targetOffsetBytes: 0, lengthBytes: 300, caller: root, time: world.time() };
+  const copy = {
+    source: file,
+    sourceOffsetBytes: 0,
+    target: own,
+    targetOffsetBytes: 0,
+    lengthBytes: 300,
+    caller: root,
+    time: world.time(),
+  };
   expect([bed.run({ type: "copyRange", ...copy }), bed.link(file, "g")]).toEqual([errnoByCode.CROSS_DEVICE, errnoByCode.CROSS_DEVICE]);
   expect([bed.rmdir("data"), bed.set(top, { mode: 0o700 })]).toEqual([errnoByCode.BUSY, 0]);
   expect(isUnlisted(world.inode(top))).toBe(true);

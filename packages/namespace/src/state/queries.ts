@@ -19,7 +19,9 @@ export const seekHole = 4;
 export function locate(content: RegionReader, inode: Inode, offsetBytes: number, lengthBytes: number): Piece[] {
   const end = Math.min(offsetBytes + lengthBytes, inode.sizeBytes);
   const pieces = offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
-  return hasOrigin(inode) ? pieces.map((piece) => (piece.source.kind === "hole" ? { ...piece, source: { kind: "origin" } } : piece)) : pieces;
+  return hasOrigin(inode)
+    ? pieces.map((piece) => (piece.source.kind === "hole" ? { ...piece, source: { kind: "origin" } } : piece))
+    : pieces;
 }
 
 /** A program that copies by holes makes several calls for each. So shorter ones count as data. */

@@ -10,7 +10,13 @@ const range = { ino: inodeNumbers, offsetBytes: safe, lengthBytes: safe };
 export const marks: Arbitrary<object> = fc.record({ id: safe, key: names, etag: names });
 export const fills: Arbitrary<object> = fc.array(fc.record(range));
 export const skipped: Arbitrary<object> = fc.record({ count: safe, keys: fc.array(names) });
-export const sums: Arbitrary<object> = fc.record({ fileCount: safe, sizeBytes: safe, cachedBytes: safe, queuedBytes: safe, skippedCount: safe });
+export const sums: Arbitrary<object> = fc.record({
+  fileCount: safe,
+  sizeBytes: safe,
+  cachedBytes: safe,
+  queuedBytes: safe,
+  skippedCount: safe,
+});
 
 const changes = fc.oneof(
   fc.record({ kind: fc.constant("settings"), settings: fc.option(fc.uint8Array()) }),

@@ -33,7 +33,9 @@ let pool: Buffer | null = null;
 /** The content of an object that was put with a size. */
 export function computedBytes(key: string, offsetBytes: number, lengthBytes: number): Buffer {
   let state = 1;
-  pool ??= Buffer.from(Uint8Array.from({ length: poolBytes }, () => (state = Math.imul(state ^ (state >>> 15), 0x2c1b_3c6d) + 1) >>> 24 || 1));
+  pool ??= Buffer.from(
+    Uint8Array.from({ length: poolBytes }, () => (state = Math.imul(state ^ (state >>> 15), 0x2c1b_3c6d) + 1) >>> 24 || 1),
+  );
   const bytes = Buffer.allocUnsafe(lengthBytes);
   const first = hash("md5", key, "buffer").readUInt32BE(0) + offsetBytes;
   for (let at = 0; at < lengthBytes;) at += pool.copy(bytes, at, (first + at) % poolBytes);
@@ -130,7 +132,8 @@ export class MockBucket {
       else items.push(`<CommonPrefixes><Prefix>${encoded(key.slice(0, end + 1))}</Prefix></CommonPrefixes>`);
       key = this.#firstKey(end < 0 ? `${key}\0` : `${key.slice(0, end)}0`);
     }
-    const token = key?.startsWith(prefix) === true ? `<NextContinuationToken>${Buffer.from(key).toString("hex")}</NextContinuationToken>` : "";
+    const token =
+      key?.startsWith(prefix) === true ? `<NextContinuationToken>${Buffer.from(key).toString("hex")}</NextContinuationToken>` : "";
     const head = `<Name>bucket</Name><EncodingType>url</EncodingType><IsTruncated>${token !== ""}</IsTruncated>${token}`;
     return `<ListBucketResult>${head}${items.join("")}</ListBucketResult>`;
   }

@@ -6,7 +6,18 @@
  */
 import { CfsError, idsOfGrants, mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
-import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, originName, ScratchState } from "@cfs/namespace";
+import {
+  CopiedRecords,
+  isOpenToOthers,
+  live,
+  mayExecute,
+  mayRead,
+  mayWrite,
+  needsRoot,
+  NotCached,
+  originName,
+  ScratchState,
+} from "@cfs/namespace";
 import type { Caller, ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";

@@ -7,7 +7,26 @@
  */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, capabilityName, defaultAclName, groupOfNew, hasOrigin, hasXattrNamespace, inheritedBytes, isImmutable, isOwnXattr, isRetained, makesDraftOfFile, mayAccess, mayExecute, mayWrite, nameBytesMax, nameError, nameGrowthBytes, xattrGrowthBytes } from "@cfs/namespace";
+import {
+  accessAclName,
+  capabilityName,
+  defaultAclName,
+  groupOfNew,
+  hasOrigin,
+  hasXattrNamespace,
+  inheritedBytes,
+  isImmutable,
+  isOwnXattr,
+  isRetained,
+  makesDraftOfFile,
+  mayAccess,
+  mayExecute,
+  mayWrite,
+  nameBytesMax,
+  nameError,
+  nameGrowthBytes,
+  xattrGrowthBytes,
+} from "@cfs/namespace";
 import type { Inode, Link, MakeNode, Rename, TrashId } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
