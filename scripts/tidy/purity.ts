@@ -28,6 +28,7 @@ const waitingScans = new Set(
     "snapshots/history.ts",
     "snapshots/lost-versions.ts",
     "keep/keep-state.ts",
+    "origins/origin-state.ts",
     "trash/trash-state.ts",
     "rests/rest-state.ts",
     "rests/parcel-regions.ts",

@@ -164,14 +164,7 @@ export class SegmentWork implements WorkView {
     this.#parts = parts;
     this.#rate = new RateLimit(clock, () => (rebuildBytesPerSecond * store.nodeCount) / parts.healerCount());
 
-    this.reads = new ReadPath({
-      shards,
-      store,
-      packer,
-      pool,
-      origin: parts.origin,
-      onLocated: (...found) => this.defragmenter.located(...found),
-    });
+    this.reads = new ReadPath({ ...parts, store, packer, pool, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = (this.unnamed = parts.unnamed);
     const goals = (this.goals = new Goals({ shards, store, clock }));

@@ -10,7 +10,7 @@ import { CfsError, rootInode, shownName, shownText, unless } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { directoryAt } from "@cfs/engine";
 import type { Directory } from "@cfs/engine";
-import { hasOrigin, isCached, isKeptTop, live, rulesWithOrigins } from "@cfs/namespace";
+import { hasOrigin, isCached, isKeptTop, isSealed, live, rulesWithOrigins } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { bytesOfText, isUsableName } from "./keys.ts";
 import type { OriginHost } from "./origin-host.ts";
@@ -56,6 +56,7 @@ function mustBeFree(path: string, inode: Inode, isNew: boolean): void {
   const shown = shownName(path);
   if (hasOrigin(inode)) throw refusal("INVALID", `${shown} lies in an origin`, "choose a directory outside of it");
   if (isCached(inode)) throw refusal("INVALID", `${shown} belongs to a cache directory`, "choose a directory outside of it");
+  if (isSealed(inode)) throw refusal("NOT_PERMITTED", `${shown} is immutable or append-only, or its directory is`, "see: lsattr -d");
   if (isNew) return;
   const next = "name a new or an empty directory";
   if (inode.ino === rootInode) throw refusal("INVALID", "the root of the file system cannot show a bucket", next);

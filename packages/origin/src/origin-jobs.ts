@@ -1,4 +1,4 @@
-/** The long commands of administrators: refresh, warm up, evict and remove. Each can be repeated. */
+/** The long admin calls: refresh, warm up, evict and remove. Each can be repeated. */
 import { CfsError, formatBytes, inParallel, shownName, unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isUnlisted, live } from "@cfs/namespace";
@@ -100,7 +100,7 @@ export function evict(host: OriginHost, { signal, progress }: Job, target: Targe
   return walk(host, target, { signal, enter: async () => true, take });
 }
 
-/** `doneBytes` is what had been fetched, and `totalBytes` the size of all files that were listed. */
+/** `doneBytes` is what had been fetched, and `totalBytes` the size of all listed files. */
 export async function remove(host: OriginHost, { signal, progress }: Job, { ino, path, setting }: Target): Promise<void> {
   const { keeper, changes, callsOf } = host;
   if (ino !== setting.root)

@@ -1,4 +1,4 @@
-/** Shows that a server can use a bucket as an origin, with one listing and one byte of an object. */
+/** Shows that a server can use a bucket, with one listing and one byte of an object. */
 import { CfsError, shownName, shownText } from "@cfs/core";
 import type { OriginBucket } from "./bucket.ts";
 import { isUsableName, isUsableObject } from "./keys.ts";

@@ -105,8 +105,7 @@ export abstract class VfsAssembly {
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.late.isPending ? Promise.resolve() : forgetLease(this.forgetting, key, keep, gate)),
     }));
-    const lazyAtimes = (this.lazyAtimes = new LazyAtimes(clock));
-    const origins = new OriginLooks({ remote, clock, state: () => this.state });
+    const [lazyAtimes, origins] = [(this.lazyAtimes = new LazyAtimes(clock)), new OriginLooks({ remote, clock, state: () => this.state })];
     const entries = (this.entries = new Entries({ clock, leases, lazyAtimes, origins }, options));
     const windows = {
       window: parts.isShared === true ? new SendWindow(clock) : null,

@@ -6,6 +6,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
+import { isSealed } from "../access/inode-flags.ts";
 import type { MakeNode } from "../commands.ts";
 import { isCached, isKeptTop, markValue } from "../keep/cache-marks.ts";
 import { makeNode, touchDirectory } from "../operations/make-node.ts";
@@ -29,6 +30,7 @@ const byServer: ApplyContext = { clientId: null, payloadIndex: null };
 function topError(inode: Inode, isNew: boolean): ErrorCode | null {
   if (inode.kind !== "directory") return "NOT_DIRECTORY";
   if (inode.ino === rootInode || isFromBucket(inode) || isCached(inode) || isKeptTop(inode)) return "INVALID";
+  if (isSealed(inode)) return "NOT_PERMITTED";
   if (isNew === hasOrigin(inode)) return isNew ? "EXISTS" : "NOT_FOUND";
   return inode.entryCount > 0 ? "NOT_EMPTY" : null;
 }
@@ -42,7 +44,7 @@ export function markTop(state: State, content: ContentState, { directory, mark }
   if (old !== null) content.origins.forget(inode, old);
   state.changeInode(inode);
   // All below inherit it, so no read makes a command.
-  inode.flags = mark === null ? inode.flags & ~inodeFlag.noAtime : inodeFlag.noAtime | (inode.flags & inodeFlag.noDump);
+  inode.flags = mark === null ? inode.flags & ~inodeFlag.noAtime : inode.flags | inodeFlag.noAtime;
   storeXattr(state, inode, originName, mark && originMarkCodec.encode(mark));
   for (const name of [originTopName, unlistedName]) storeXattr(state, inode, name, mark && markValue);
   return done;

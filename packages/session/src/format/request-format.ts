@@ -231,6 +231,13 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
   }
 }
 
+function readDirectoryRequest(reader: ByteReader): Request {
+  const page = { parent: reader.varint() as InodeNumber, cookie: reader.varint(), limit: reader.varint() };
+  if (page.limit < 1 || page.limit > pageEntriesMax)
+    throw new CfsError("CORRUPT", `a directory page of ${page.limit} entries was asked for`);
+  return { kind: "directory", ...page, ...readFlags(reader) };
+}
+
 function readBytesRequest(reader: ByteReader, kind: "read" | "plan" | "promised"): Request {
   const range = { ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
   if (kind !== "plan" || reader.remaining === 0) return { kind, ...range };
@@ -245,18 +252,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
       return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };
     case "dirent":
       return readDirentRequest(reader);
-    case "directory": {
-      const request = {
-        kind,
-        parent: reader.varint() as InodeNumber,
-        cookie: reader.varint(),
-        limit: reader.varint(),
-        ...readFlags(reader),
-      };
-      if (request.limit < 1 || request.limit > pageEntriesMax)
-        throw new CfsError("CORRUPT", `a directory page of ${request.limit} entries was asked for`);
-      return request;
-    }
+    case "directory":
+      return readDirectoryRequest(reader);
     case "xattr":
       return { kind, ino: reader.varint() as InodeNumber, name: reader.utf8() };
     case "names":

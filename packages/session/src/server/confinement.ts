@@ -101,15 +101,13 @@ export class Confinement {
         this.#mustBeInside(request.parent, cut);
         // A name may be a hard link to a file of another tree.
         return { ...request, withInline: false };
+      case "names":
       case "firstPages":
-        for (const parent of request.parents) this.#mustBeInside(parent, cut);
+        for (const parent of request.kind === "names" ? [request.parent] : request.parents) this.#mustBeInside(parent, cut);
         return request;
       case "sorted":
         this.#mustBeInside(request.parent, cut);
         return { ...request, within: this.#parts.root };
-      case "names":
-        this.#mustBeInside(request.parent, cut);
-        return request;
       case "plan":
         this.#mustBeInside(request.ino, cut);
         // A ticket opens a whole segment, which may hold the bytes of other tenants.
