@@ -44,20 +44,31 @@ def verify(path, data):
 
 
 class Window:
-    """Yields 0, 1, 2 and so on for the time of one step, and counts the turns that were done."""
+    """Yields 0, 1, 2 and so on for the time of one step, and counts and times the turns that were done."""
 
     def __init__(self, limit=None):
         self.limit = limit
         self.count = 0
+        self.longest = 0
+
+    def lap(self):
+        """Ends one call, and begins the next one."""
+        now = time.monotonic()
+        self.longest, self.last = max(self.longest, now - self.last), now
 
     def __iter__(self):
-        began = time.monotonic()
+        began = self.last = time.monotonic()
         for number in itertools.islice(itertools.count(), self.limit):
             yield number
             self.count += 1
-            if time.monotonic() - began >= SECONDS:
+            self.lap()
+            if self.last - began >= SECONDS:
                 break
         self.rate = self.count / (time.monotonic() - began)
+
+
+def note_longest(*windows):
+    COSTS["maxms"] = round(max(window.longest for window in windows) * 1e3, 1)
 
 
 def system_seconds():
@@ -81,7 +92,8 @@ def records(root, owner, window, writes):
                 raise OSError(f"record {slot} has wrong bytes")
         if writes:
             os.fsync(file.fileno())
-    return window.count
+            window.lap()
+    return window
 
 
 def small_files(root, owner, window, verb):
@@ -96,7 +108,7 @@ def small_files(root, owner, window, verb):
             os.unlink(path)
         elif os.stat(path).st_size != SMALL_BYTES:
             raise OSError(f"{path} has a wrong size")
-    return window.count
+    return window
 
 
 def together(work, limits, shift):
@@ -108,8 +120,10 @@ def together(work, limits, shift):
         pool.submit(int).result()  # starts the processes before the clock
         used = system_seconds() if "NETNS" in os.environ else None
         began = time.monotonic()
-        counts = list(pool.map(work, roots, owners, map(Window, limits)))
+        windows = list(pool.map(work, roots, owners, map(Window, limits)))
+        counts = [window.count for window in windows]
         rate = sum(counts) / (time.monotonic() - began)
+        note_longest(*windows)
         if used is not None:
             COSTS["cpuUs"] = round((system_seconds() - used) * 1e6 / sum(counts))
         return counts, rate
@@ -147,6 +161,7 @@ def producer_and_consumer():
         store(f"{outbox}/{key}", data)
         verify(f"{inbox}/{key}", data)
         os.unlink(f"{inbox}/{key}")
+    note_longest(window)
     yield window.rate
 
 
@@ -158,9 +173,11 @@ def renames_and_links():
     for key in (published := Window()):
         store(f"{root}/staging/{key}", payload(key, OBJECT_BYTES))
         os.rename(f"{root}/staging/{key}", f"{root}/{key % FAN_OUT}/{key}")
+    note_longest(published)
     yield published.rate
     for key in (linked := Window(published.count)):
         os.link(f"{root}/{key % FAN_OUT}/{key}", f"{root}/links/{key}")
+    note_longest(linked)
     yield linked.rate
 
 
@@ -186,6 +203,7 @@ def sqlite_commits():
         for key in (window := Window()):
             with connection:
                 connection.execute("INSERT INTO events VALUES (?, ?)", (key, payload(key, 200)))
+    note_longest(window)
     yield window.rate
 
 

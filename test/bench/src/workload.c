@@ -1,6 +1,6 @@
 /*
  * The steps of the benchmark that one mount runs. Each call runs one step and prints one JSON
- * object. Its field "errs" counts the system calls that failed.
+ * object. Its field "errs" counts the system calls that failed, and "maxms" is the longest call.
  *
  *     workload write FILE MIB                     write in calls of 1 MiB, then fsync
  *     workload write-text FILE MIB                the same with bytes that LZ4 halves
@@ -44,7 +44,7 @@ static const char *verb, *path;
 static struct worker workers[THREADS_MAX];
 static int thread_count, files_per_thread;
 static off_t file_bytes;
-static double deadline;
+static double deadline, lap_began, longest_lap;
 static atomic_int error_count;
 static char *noise;
 
@@ -52,6 +52,13 @@ static double now(void) {
   struct timespec time;
   clock_gettime(CLOCK_MONOTONIC, &time);
   return time.tv_sec + time.tv_nsec / 1e9;
+}
+
+/* Ends one call of a step without threads, and begins the next one. */
+static void lap(void) {
+  double ended = now();
+  if (ended - lap_began > longest_lap) longest_lap = ended - lap_began;
+  lap_began = ended;
 }
 
 static int is(const char *name) { return strcmp(verb, name) == 0; }
@@ -105,25 +112,31 @@ static char *next_mib(int number) {
 
 static void write_large(int mib_count) {
   int file = must_open(path, O_CREAT | O_TRUNC | O_WRONLY);
-  double began = now();
-  for (int i = 0; i < mib_count; i++) check(write(file, next_mib(i), MIB) == MIB, "write");
+  double began = lap_began = now();
+  for (int i = 0; i < mib_count; i++) {
+    check(write(file, next_mib(i), MIB) == MIB, "write");
+    lap();
+  }
   check(fsync(file) == 0, "fsync");
+  lap();
   double seconds = now() - began;
   check(close(file) == 0, "close");
-  printf("{\"MBps\":%.1f,\"errs\":%d}\n", mib_count * MB_PER_MIB / seconds, error_count);
+  printf("{\"MBps\":%.1f,\"maxms\":%.1f,\"errs\":%d}\n", mib_count * MB_PER_MIB / seconds, longest_lap * 1e3, error_count);
 }
 
 static void read_large(int checks_all) {
   char *bytes = allocate(MIB);
   int file = must_open(path, O_RDONLY), bad_count = 0;
-  double began = now(), total = 0;
+  double began = lap_began = now(), total = 0;
   ssize_t length;
   for (int i = 0; (length = read(file, bytes, MIB)) > 0; i++) {
     bad_count += (checks_all ? memcmp(bytes, next_mib(i), length) : memcmp(bytes, &i, sizeof i)) != 0;
     total += length;
+    lap();
   }
   check(length == 0, "read");
-  printf("{\"MBps\":%.1f,\"badblocks\":%d,\"errs\":%d}\n", total / 1e6 / (now() - began), bad_count, error_count);
+  printf("{\"MBps\":%.1f,\"maxms\":%.1f,\"badblocks\":%d,\"errs\":%d}\n", total / 1e6 / (now() - began), longest_lap * 1e3,
+         bad_count, error_count);
 }
 
 static void measure_stall(double seconds, int mib_max) {
@@ -276,16 +289,18 @@ static int make_level(const char *parent, char level) {
     char name[PATH_MAX];
     snprintf(name, sizeof name, "%s/%c%d", parent, level, i);
     check(mkdir(name, 0755) == 0, "mkdir");
+    lap();
     count += 1 + (level < 'c' ? make_level(name, level + 1) : 0);
   }
   return count;
 }
 
 static void make_tree(void) {
-  double began = now();
+  double began = lap_began = now();
   mkdir(path, 0755);
+  lap();
   int count = make_level(path, 'a');
-  printf("{\"ops\":%.0f,\"errs\":%d}\n", count / (now() - began), error_count);
+  printf("{\"ops\":%.0f,\"maxms\":%.1f,\"errs\":%d}\n", count / (now() - began), longest_lap * 1e3, error_count);
 }
 
 static void run_threaded(const char *amount, const char *threads) {
