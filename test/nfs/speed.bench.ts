@@ -11,7 +11,7 @@
  * Each "-strict" also syncs a new file before its first write, as NFS must.
  * "threaded" is a directory beside another share, so its disk has a thread.
  * The targets take turns in each step. The first turns warm up. The results are medians, also of
- * the ratio to the first target in the same turn.
+ * the ratio to the first target in the same turn. The longest call is that of all these turns.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -78,18 +78,23 @@ function cpuMicros(pid: number): number {
 
 async function compare(all: readonly Target[], [step, count, clients]: (typeof steps)[number]): Promise<void> {
   const [factor, unit] = step === "write" || step === "read" ? [1.048_576, "MB/s"] : [1, "per s"];
-  const results = all.map((target) => ({ ...target, rates: [] as number[], beganMicros: 0 }));
+  const results = all.map((target) => ({ ...target, rates: [] as number[], longestMs: [] as number[], beganMicros: 0 }));
   for (let turn = -warmUpCount; turn < turnCount; turn++) {
     for (const one of results) {
-      const rate = Number(await site.must(one.program, one.place, step, String(count), String(clients)));
+      const output = await site.must(one.program, one.place, step, String(count), String(clients), "longest");
+      const [rate = NaN, longestMs = NaN] = output.split(" ").map(Number);
       if (turn < 0) one.beganMicros = cpuMicros(one.pid);
-      else one.rates.push(Math.round(rate * factor));
+      else {
+        one.rates.push(Math.round(rate * factor));
+        one.longestMs.push(longestMs);
+      }
     }
   }
-  for (const { name, pid, rates, beganMicros } of results) {
+  for (const { name, pid, rates, longestMs, beganMicros } of results) {
     const ratio = medianOf(rates.map((rate, turn) => rate / (results[0]?.rates[turn] ?? NaN))).toFixed(2);
     const micros = Math.round((cpuMicros(pid) - beganMicros) / (turnCount * count * clients));
-    console.log(`${step} x${clients}, ${name}: ${medianOf(rates)} ${unit} (${rates.join(" ")}), ratio ${ratio}, ${micros} µs of CPU each`);
+    const costs = `${micros} µs of CPU each, longest call ${Math.max(...longestMs).toFixed(1)} ms`;
+    console.log(`${step} x${clients}, ${name}: ${medianOf(rates)} ${unit} (${rates.join(" ")}), ratio ${ratio}, ${costs}`);
   }
 }
 

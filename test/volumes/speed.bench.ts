@@ -1,6 +1,7 @@
 /**
  * Measures NBD servers with fio, one after the other for each step. It overwrites their first GiB.
- * The first write runs once. The other figures are medians of three turns.
+ * The first write runs once. The other figures are medians of three turns. The longest call is that
+ * of all turns. fio does not time the flush at the end of the first write.
  *
  *     node test/volumes/speed.bench.ts URI [URI…]
  *
@@ -19,8 +20,16 @@ const steps = [
   ["read and write 4 KiB at random, depth 32 (per s)", `--rw=randrw --bs=4k --iodepth=32 ${timed}`],
 ] as const;
 
-interface Report {
-  readonly jobs: readonly [Record<"read" | "write", { readonly total_ios: number }> & { readonly job_runtime: number }];
+interface Direction {
+  readonly total_ios: number;
+  readonly clat_ns: { readonly max: number };
+}
+
+interface Job {
+  readonly read: Direction;
+  readonly write: Direction;
+  readonly sync: { readonly lat_ns: { readonly max: number } };
+  readonly job_runtime: number;
 }
 
 function engineFlags(uri: string): string[] {
@@ -28,20 +37,22 @@ function engineFlags(uri: string): string[] {
   return pool === undefined ? ["--ioengine=nbd", `--uri=${uri}`] : ["--ioengine=rbd", `--pool=${pool}`, `--rbdname=${image}`];
 }
 
-function measure(uri: string, title: string, flags: string): number {
+function measure(uri: string, title: string, flags: string): { readonly rate: number; readonly longestMs: number } {
   const text = String(
     execFileSync("fio", ["--name=step", ...engineFlags(uri), "--size=1G", "--randrepeat=0", "--output-format=json", ...flags.split(" ")]),
   );
-  const [{ read, write, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as Report).jobs;
-  return Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));
+  const [{ read, write, sync, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as { jobs: [Job] }).jobs;
+  const rate = Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));
+  return { rate, longestMs: Math.max(read.clat_ns.max, write.clat_ns.max, sync.lat_ns.max) / 1e6 };
 }
 
 const uris = process.argv.slice(2);
 for (const [index, [title, flags]] of steps.entries()) {
   const turns = Array.from({ length: index === 0 ? 1 : 3 }, () => uris.map((uri) => measure(uri, title, flags)));
   const cells = uris.map((_, column) => {
-    const figures = turns.map((turn) => turn[column] ?? 0);
-    return `${figures.toSorted((a, b) => a - b)[turns.length >> 1]} (${figures.join(" ")})`;
+    const figures = turns.map((turn) => turn[column]?.rate ?? 0);
+    const longestMs = Math.max(...turns.map((turn) => turn[column]?.longestMs ?? 0));
+    return `${figures.toSorted((a, b) => a - b)[turns.length >> 1]} (${figures.join(" ")}), longest call ${longestMs.toFixed(1)} ms`;
   });
   console.log(`| ${[title, ...cells].join(" | ")} |`);
 }

@@ -4,10 +4,10 @@
  *     s3-load PORT|DIRECTORY PREFIX BYTES CLIENTS SECONDS
  *
  * Each client has one connection to 127.0.0.1 and one request at a time. It puts new objects into
- * the bucket "bench" for SECONDS, and then gets them in turn for as long. It prints both rates in
- * objects per second. Requests are signed with the key in AWS_ACCESS_KEY_ID and
- * AWS_SECRET_ACCESS_KEY, and bodies are not. With BYTES of 0 it makes the bucket. An object
- * of more than 5 GiB, which no PUT can hold, goes in parts of 1 GiB.
+ * the bucket "bench" for SECONDS, and then gets them in turn for as long. It prints a line for
+ * both: the objects per second, and the ms of the slowest object. Requests are signed with the key
+ * in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and bodies are not. With BYTES of 0 it makes the
+ * bucket. An object of more than 5 GiB, which no PUT can hold, goes in parts of 1 GiB.
  */
 #define _GNU_SOURCE
 #define OPENSSL_SUPPRESS_DEPRECATED
@@ -31,6 +31,7 @@ struct client {
   pthread_t thread;
   int number, socket;
   long put_count, done_count;
+  double longest_seconds;
   char answer[HEAD_BYTES];
   uint64_t block[BLOCK_BYTES / 8];
 };
@@ -194,13 +195,18 @@ static void *work(void *argument) {
   struct client *client = argument;
   char path[1024];
   client->done_count = 0;
+  client->longest_seconds = 0;
   if (!directory) client->socket = connected();
+  double last_seconds = now();
   do {
     long index = is_put ? client->put_count++ : client->done_count % client->put_count;
     snprintf(path, sizeof path, "%s/%s-%d-%ld", directory ? directory : "/bench", prefix, client->number, index);
     (directory ? use_file : use_object)(client, path);
     client->done_count++;
-  } while (now() < end_seconds);
+    double took_seconds = now() - last_seconds;
+    if (took_seconds > client->longest_seconds) client->longest_seconds = took_seconds;
+    last_seconds += took_seconds;
+  } while (last_seconds < end_seconds);
   if (!directory) close(client->socket);
   return NULL;
 }
@@ -223,14 +229,15 @@ int main(int count, char **words) {
     if (getrandom(clients[at].block, BLOCK_BYTES, 0) != BLOCK_BYTES) err(1, "getrandom");
   }
   for (is_put = 1; is_put >= 0; is_put--) {
-    double begin_seconds = now(), done_count = 0;
+    double begin_seconds = now(), done_count = 0, longest_seconds = 0;
     end_seconds = begin_seconds + atof(words[5]);
     for (int at = 0; at < client_count; at++) pthread_create(&clients[at].thread, NULL, work, &clients[at]);
     for (int at = 0; at < client_count; at++) {
       pthread_join(clients[at].thread, NULL);
       done_count += clients[at].done_count;
+      if (clients[at].longest_seconds > longest_seconds) longest_seconds = clients[at].longest_seconds;
     }
-    printf("%f\n", done_count / (now() - begin_seconds));
+    printf("%f %f\n", done_count / (now() - begin_seconds), longest_seconds * 1e3);
     fflush(stdout);
   }
 }

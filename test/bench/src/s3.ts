@@ -11,6 +11,11 @@ const roundCount = Number(process.env["ROUNDS"] ?? 1);
 const largeMiB = Number(process.env["MB"] ?? 64);
 const smallBytes = 4096;
 
+interface Figure {
+  readonly rate: number;
+  readonly longestMs: number;
+}
+
 /** A start returns a directory if the load goes there. */
 const systems: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
   cfs: startCfs,
@@ -22,30 +27,31 @@ const systems: Readonly<Record<string, (site: Site) => Promise<unknown>>> = {
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-/** Objects per second, of PUT and of GET. */
-async function load(site: Site, ...words: readonly (string | number)[]): Promise<number[]> {
-  return (await site.must(loadProgram(), ...words.map(String))).trim().split("\n").map(Number);
+/** Of PUT and of GET. The rates are objects per second. */
+async function load(site: Site, ...words: readonly (string | number)[]): Promise<Figure[]> {
+  const lines = (await site.must(loadProgram(), ...words.map(String))).trim().split("\n");
+  return lines.map((line) => line.split(" ").map(Number)).map(([rate = NaN, longestMs = NaN]) => ({ rate, longestMs }));
 }
 
-async function measure(name: string): Promise<Map<string, number>> {
+async function measure(name: string): Promise<Map<string, Figure>> {
   const start = systems[name];
   if (start === undefined) throw new Error(`there is no system ${name}; use ${Object.keys(systems).join(", ")}`);
   await using site = new Site();
   await site.isolate();
   const started = await start(site);
   const target = typeof started === "string" ? started : s3Port;
-  const figures = new Map<string, number>();
+  const figures = new Map<string, Figure>();
   for (const sizeBytes of target === s3Port ? [smallBytes, largeMiB << 20] : [largeMiB << 20]) {
     const [size, unit, factor] = sizeBytes === smallBytes ? ["4 KiB", "per s", 1] : [`${largeMiB} MiB`, "MB/s", sizeBytes / 1e6];
     await load(site, target, `warm${sizeBytes}`, sizeBytes, 4, sizeBytes === smallBytes ? stepSeconds : 0);
     for (const clientCount of [1, 16]) {
-      const rates = await load(site, target, `${sizeBytes}-${clientCount}`, sizeBytes, clientCount, stepSeconds);
+      const results = await load(site, target, `${sizeBytes}-${clientCount}`, sizeBytes, clientCount, stepSeconds);
       const clients = clientCount === 1 ? "1 client" : `${clientCount} clients`;
-      for (const [at, method] of ["PUT", "GET"].entries())
-        figures.set(`${method} ${size}, ${clients}, ${unit}`, (rates[at] ?? NaN) * factor);
+      for (const [at, { rate, longestMs }] of results.entries())
+        figures.set(`${at === 0 ? "PUT" : "GET"} ${size}, ${clients}, ${unit}`, { rate: rate * factor, longestMs });
     }
   }
-  process.stderr.write(`${name}: ${[...figures.values()].map(Math.round).join(" ")}\n`);
+  process.stderr.write(`${name}: ${[...figures.values()].map(({ rate }) => Math.round(rate)).join(" ")}\n`);
   return figures;
 }
 
@@ -56,13 +62,14 @@ function median(values: readonly number[]): number {
 
 /** The ratio is that of the first system to the best of the others. */
 async function compareSpeed(names: readonly string[]): Promise<void> {
-  const rounds: Map<string, number>[][] = names.map(() => []);
+  const rounds: Map<string, Figure>[][] = names.map(() => []);
   for (let round = 0; round < roundCount; round++) for (const [at, name] of names.entries()) rounds[at]?.push(await measure(name));
-  say(`| step | ${names.join(" | ")} | ratio |\n${"|---".repeat(names.length + 2)}|`);
+  say(`| step | ${names.map((name) => `${name} | longest call, ms`).join(" | ")} | ratio |\n${"|---".repeat(2 * names.length + 2)}|`);
   for (const step of rounds[0]?.[0]?.keys() ?? []) {
-    const figures = rounds.map((runs) => median(runs.map((run) => run.get(step) ?? 0)));
+    const figures = rounds.map((runs) => median(runs.map((run) => run.get(step)?.rate ?? 0)));
+    const longestMs = rounds.map((runs) => Math.max(...runs.map((run) => run.get(step)?.longestMs ?? 0)).toFixed(1));
     const [own = NaN, ...others] = figures;
-    const cells = figures.map((figure) => (figure === 0 ? "" : Math.round(figure).toLocaleString("en")));
+    const cells = figures.map((figure, at) => (figure === 0 ? " | " : `${Math.round(figure).toLocaleString("en")} | ${longestMs[at]}`));
     say(`| ${step} | ${cells.join(" | ")} | ${others.some(Boolean) ? (own / Math.max(...others)).toFixed(2) : ""} |`);
   }
 }

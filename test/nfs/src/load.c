@@ -1,7 +1,8 @@
 /*
- * Puts load on an NFSv3 server through libnfs: nfs-load URL STEP COUNT [CLIENTS]
+ * Puts load on an NFSv3 server through libnfs: nfs-load URL STEP COUNT [CLIENTS [longest]]
  *
  * Each client is a process that sends one call at a time. The result is operations per second.
+ * With "longest", the ms of the longest operation follow it. The last COMMIT counts as one.
  * "write" and "read" move blocks of 1 MiB; "small-read", "commit" and "create" move 4 KiB.
  * "log" prints how many blocks are committed until it is killed, and "verify" checks so many.
  */
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -85,7 +87,21 @@ static const struct step {
              {"commit", "commit", 1, commit},    {"create", "first", 1, create},   {"log", "log", 1, log_block},
              {"verify", "log", 0, verify},       {NULL, NULL, 0, NULL}};
 
-static void client(const char *address, const struct step *step, int count, int number) {
+static double seconds(void) {
+  struct timeval now;
+  gettimeofday(&now, NULL);
+  return now.tv_sec + now.tv_usec / 1e6;
+}
+
+/* Ends the operation that began at `*last`, and begins the next one. */
+static void lap(double *last, double *longest) {
+  double now = seconds();
+  if (now - *last > *longest) *longest = now - *last;
+  *last = now;
+}
+
+/* Returns the seconds of its longest operation. */
+static double client(const char *address, const struct step *step, int count, int number) {
   nfs = nfs_init_context();
   struct nfs_url *url = nfs_parse_url_dir(nfs, address);
   must(url != NULL && nfs_mount(nfs, url->server, url->path) == 0);
@@ -93,14 +109,14 @@ static void client(const char *address, const struct step *step, int count, int 
   sprintf(name, "/%s-%d", step->file, number);
   if (step->creates) nfs_unlink(nfs, name);
   must((step->creates ? nfs_creat(nfs, name, 0644, &file) : nfs_open(nfs, name, O_RDONLY, &file)) == 0);
-  for (int index = 0; index < count; index++) step->run(index);
+  double last = seconds(), longest = 0;
+  for (int index = 0; index < count; index++) {
+    step->run(index);
+    lap(&last, &longest);
+  }
   must((!step->creates || nfs_fsync(nfs, file) == 0) && nfs_close(nfs, file) == 0);
-}
-
-static double seconds(void) {
-  struct timeval now;
-  gettimeofday(&now, NULL);
-  return now.tv_sec + now.tv_usec / 1e6;
+  lap(&last, &longest);
+  return longest;
 }
 
 int main(int argc, char **argv) {
@@ -110,14 +126,20 @@ int main(int argc, char **argv) {
   if (step->name == NULL) return 2;
   int count = atoi(argv[3]), clients = argc > 4 ? atoi(argv[4]) : 1, status;
   for (int at = 0; at < LARGE / 4; at++) block[at] = mrand48();
+  double *longest = mmap(NULL, clients * sizeof(double), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (longest == MAP_FAILED) return 2;
   double began = seconds();
   for (int number = 1; number < clients; number++) {
     if (fork() != 0) continue;
-    client(argv[1], step, count, number);
+    longest[number] = client(argv[1], step, count, number);
     return 0;
   }
-  client(argv[1], step, count, 0);
+  longest[0] = client(argv[1], step, count, 0);
   while (wait(&status) > 0) must(status == 0);
-  printf("%.0f\n", count * clients / (seconds() - began));
+  printf("%.0f", count * clients / (seconds() - began));
+  for (int number = 1; number < clients; number++)
+    if (longest[number] > longest[0]) longest[0] = longest[number];
+  if (argc > 5 && strcmp(argv[5], "longest") == 0) printf(" %.3f", longest[0] * 1e3);
+  printf("\n");
   return 0;
 }
