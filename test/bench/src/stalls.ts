@@ -75,6 +75,8 @@ async function measure(checkout: string): Promise<Map<string, number[]>> {
   const steps = Array.from({ length: Number(rounds) }, () => cases).flat();
   const note = (name: string, ms: number): unknown => results.set(name, [...(results.get(name) ?? []), ms]);
   for (const { fault, role } of steps) {
+    // A server is unsure after its start. A fault at that time could stop all for five minutes.
+    await cluster.untilOneMayFail().catch((reason: unknown) => process.stderr.write(`before ${fault}, ${role}: ${String(reason)}\n`));
     const wanted = (await cluster.list()).filter((node) => node.role === (role === "other" ? "ROLE_VOTES" : "ROLE_COORDINATES"));
     const victim = cluster.nodes[(wanted.at(fault === "killed" ? -1 : 0)?.number ?? 0) - 1] as TestNode;
     const isPrepared = fault === "planned" && hasMaintenance;
