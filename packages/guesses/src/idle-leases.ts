@@ -5,7 +5,7 @@
 import { pause, slicesOf, slotOfKey } from "@cfs/core";
 import type { Clock, LeaseKey } from "@cfs/core";
 import { runAside } from "./aside.ts";
-import { Runs } from "./runs.ts";
+import { longPauseMs, Runs } from "./runs.ts";
 import { guesses } from "./switch.ts";
 
 /** What a mount keeps of a lease that it gives back. */
@@ -47,7 +47,8 @@ export class IdleLeases {
   constructor(parts: IdleLeasesParts) {
     const begin = (): Run => ({ count: 0, beginUse: parts.leases.useCount });
     this.#parts = parts;
-    this.#runs = { none: new Runs(begin), read: new Runs(begin) };
+    // Recalls slow a job down. With a short pause, one that is slow already would never get a run.
+    this.#runs = { none: new Runs(begin, longPauseMs), read: new Runs(begin) };
   }
 
   /** Another mount wants an inode that is not open here, and leaves `mode` to this one. */

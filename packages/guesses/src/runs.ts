@@ -3,6 +3,8 @@ import { RecentMap } from "@cfs/core";
 
 /** A run has ended after so long without an event. */
 export const pauseMs = 1_000;
+/** For events that a job spreads over many keys, so that each key has one only now and then. */
+export const longPauseMs = 60_000;
 /** A guess remembers so many keys. */
 export const rememberedMax = 8_192;
 

@@ -42,6 +42,16 @@ test.each([
   }),
 );
 
+test("recalls count as a run also when a job comes to the directory only now and then", () =>
+  withTwo(async (one, other) => {
+    const files = await makeFiles(one, 100);
+    for (const ino of files.slice(0, 3)) {
+      one.clock.advance(1_500);
+      await changeAll(other, [ino]);
+    }
+    expect(held(one, files[99])).toBe("none");
+  }));
+
 test("leases that go back together wait behind a command that uses one of them", () =>
   withTwo(async (one, other) => {
     const files = await makeFiles(one, 3);

@@ -73,7 +73,7 @@ export class HeldLeases {
     return this.#index.countIn(slot);
   }
 
-  oldestInodes(): IterableIterator<LeaseKey> {
+  oldestInodes(): MapIterator<LeaseKey> {
     return this.#inodes.keys();
   }
 

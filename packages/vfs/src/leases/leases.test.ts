@@ -8,6 +8,7 @@ import { lackOf } from "../ports/miss.ts";
 import { idleParts } from "../testing/all-leased.ts";
 import { Leases } from "./leases.ts";
 import { Operation } from "./pins.ts";
+import { inodeLeasesMax } from "./recalls.ts";
 
 const ino = 65_540 as InodeNumber;
 
@@ -25,6 +26,15 @@ function opened(take: () => Promise<void> = () => Promise.resolve()): {
   });
   return { leases, released, clock };
 }
+
+test("above the limit the oldest leases go back together", () => {
+  const [alone, together] = [[], []];
+  const release = (lease) => alone.push(lease);
+  const leases = new Leases({ ...idleParts(new ManualClock()), release, releaseClosed: (some) => together.push(some) });
+  const keys = Array.from({ length: inodeLeasesMax + 1 }, (_, at) => inodeNumber(at + 1, 4));
+  leases.granted(keys.map((key, at) => ({ key, mode: "read", number: at + 1 })));
+  expect([alone, together.length, leases.isHeld(keys[0]), leases.isHeld(keys.at(-1))]).toEqual([[], 1, false, true]);
+});
 
 test("a lease that a new server numbers lower counts, and is given back by that number", async () => {
   const { leases, released, clock } = opened();

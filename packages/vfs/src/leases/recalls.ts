@@ -169,6 +169,10 @@ export class Recalls {
   limitInodes(): void {
     const { held } = this.#state;
     if (held.inodeCount - this.#pending.size <= inodeLeasesMax) return;
+    // Most can go together, with one message for each slot. It never rejects.
+    const excessCount = held.inodeCount - this.#pending.size - inodeLeasesMax + trimmedCount;
+    const oldest = held.oldestInodes().filter((key) => held.isPlain(key) && !this.#pending.has(key));
+    void this.giveBack(oldest.take(excessCount).toArray(), "none");
     for (const takesOpen of [false, true]) {
       for (const key of held.oldestInodes()) {
         if (held.inodeCount - this.#pending.size <= inodeLeasesMax - trimmedCount) return;
