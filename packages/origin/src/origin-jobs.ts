@@ -67,7 +67,7 @@ export async function warmUp(host: OriginHost, { signal, progress }: Job, target
       details: { next: "warm up a part of it, or raise --size; programs can read all of it anyway" },
     });
   }
-  progress.phase = "fetching";
+  progress.phase = "caching";
   const warm = async (range: OriginRange): Promise<void> => {
     signal.throwIfAborted();
     // The bucket has replaced or deleted the file since its listing.
