@@ -6,4 +6,5 @@ export const featureFiles: Readonly<Record<string, readonly ReasonCode[]>> = {
   "upkeep.test.ts": ["drive-degrading", "drive-full", "scrub-overdue", "upgrade-unfinished"],
   "sites.test.ts": ["site-stopped", "site-lag", "site-conflicts", "site-skew"],
   "../notices/restore.test.ts": ["notices-not-restored"],
+  "../origin/commands.test.ts": ["origin-fails"],
 };
