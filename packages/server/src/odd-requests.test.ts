@@ -62,8 +62,15 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
   if (method === adminService.volumeChange)
     return fc.record({ verb: fc.constantFrom("resize", "snapshot", "clone"), tenant: text, name: text, source: text, sizeBytes: size });
   if (method === adminService.originAdd) {
-    const place = { path: text.map((name) => `/${name}`), url: text.map((name) => `s3://bucket/${name}`), endpoint: fc.constant(`http://${own}`) };
-    return fc.record({ ...place, region: text, refreshMs: size, sizeBytes: size, uid: count, gid: count }, { requiredKeys: ["path", "url", "endpoint"] });
+    const place = {
+      path: text.map((name) => `/${name}`),
+      url: text.map((name) => `s3://bucket/${name}`),
+      endpoint: fc.constant(`http://${own}`),
+    };
+    return fc.record(
+      { ...place, region: text, refreshMs: size, sizeBytes: size, uid: count, gid: count },
+      { requiredKeys: ["path", "url", "endpoint"] },
+    );
   }
   const defaults = Object.entries(method.request.decode(new Uint8Array()));
   const fields = Object.fromEntries(defaults.map(([name, value]) => [name, byName[name] ?? byType(value)]));

@@ -146,7 +146,9 @@ test("each worker and queue that fails or hangs shows in the status, a metric an
   };
 
   const names = faults.watches.waits.map(({ name }) => name);
-  expect(names).toEqual(expect.arrayContaining(["packer", "tier-collector", "tier-evictor", "origins", "webhooks", "journal", "transactions"]));
+  expect(names).toEqual(
+    expect.arrayContaining(["packer", "tier-collector", "tier-evictor", "origins", "webhooks", "journal", "transactions"]),
+  );
   for (const name of names) {
     const isWorker = faults.workers.has(name);
     for (let count = 0; count < 4; count++) {

@@ -23,7 +23,7 @@ test.each([
   ["scheduleList", { schedules: [{ path: name, failure: name }] }],
   ["siteStatus", { sites: [{ path: name, peerPath: name, problem: name, warnings: [name] }] }],
   ["tierStatus", { tier }],
-  ["originStatus", { origins: [{ ...tier, path: name, url: `s3://bucket${name}`, skippedKeys: [name], problem: name }] }],
+  ["originStatus", { origins: [{ endpoint: tier.endpoint, path: name, url: `s3://bucket${name}`, skippedKeys: [name], problem: name }] }],
   ["indexStatus", { index: { problem: name } }],
 ] as const)("a viewer gets no name from %s", (call, reply) => {
   const viewed = adminCalls[call].viewed?.(reply as never);

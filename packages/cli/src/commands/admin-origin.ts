@@ -60,7 +60,8 @@ async function runAdd(text: string, url: string, flags: AddFlags, ui: Ui): Promi
   const { s3Endpoint: endpoint, region, profile, refresh: refreshMs, size: sizeBytes } = flags;
   const owner = flags.owner === undefined ? {} : await ownerOf(flags.owner, ui.signal);
   const { server, path } = await clusterPath(text, flags.server);
-  const request: OriginAddRequest = { path, url, endpoint, region, profile, refreshMs, sizeBytes, ...owner };
+  const limits = { ...(refreshMs !== undefined && { refreshMs }), ...(sizeBytes !== undefined && { sizeBytes }) };
+  const request: OriginAddRequest = { path, url, endpoint, region, profile, ...limits, ...owner };
   const origin = await insist(() => withAdmin(server, ui, (admin) => admin.originAdd(request)));
   ui.result(origin, () => printOrigin(origin, ui));
 }

@@ -85,5 +85,7 @@ test("only a maintenance that existed has ended", async () => {
 
 test("an origin is named as the server has stored it", async () => {
   const request = { path: "/d", url: " S3://b/p/ ", endpoint: "https://s3.example", sizeBytes: 0 };
-  expect(await textOf("originAdd", request, { url: "s3://b/p" })).toBe("set the origin of /d to s3://b/p: endpoint https://s3.example, size none");
+  expect(await textOf("originAdd", request, { url: "s3://b/p" })).toBe(
+    "set the origin of /d to s3://b/p: endpoint https://s3.example, size none",
+  );
 });
