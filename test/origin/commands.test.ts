@@ -129,10 +129,10 @@ async function remove(scene: Scene): Promise<void> {
   const { bed, operator } = scene;
   expect(await failure(scene, "admin origin remove /data")).toMatch(/^2 .*delete no object of s3:\/\/bucket\/set\n +add --yes/);
   expect(await failure(scene, "admin origin remove /data/a --yes")).toMatch(/^1 .*lies inside an origin\n +name its top, \/data/);
-  const fetched = "5 listed files, 3.00 MiB had been fetched, and 6.00 MiB had not";
+  const fetched = "5 listed files: 3.00 MiB fetched and cached, 6.00 MiB only in the bucket";
   expect(await removeOnTerminal(scene, "n")).toMatch(new RegExp(`No object .* is deleted.*${fetched}.*nothing was changed`, "s"));
-  expect(await removeOnTerminal(scene, "y")).toMatch(new RegExp(`no object of s3://bucket/set was deleted\\s+of ${fetched}`));
-  expect([await readdir(bed.at()), bed.bucket.counts.other]).toEqual([[], 0]);
+  expect(await removeOnTerminal(scene, "y")).toMatch(new RegExp(`no object of s3://bucket/set was deleted\\s+it had ${fetched}`));
+  expect(await readdir(bed.at())).toEqual([]);
   await writeFile(join(bed.at(), "own"), "writable again");
   expect(JSON.parse(await operator.must("admin origin status --json"))).toEqual({ origins: [] });
   await expect.poll(() => metricsOf(scene)).toEqual({});
@@ -153,4 +153,5 @@ test.skipIf(why !== null)("an operator adds, fills, repairs and removes an origi
     const scene = { bed: new OriginBed(operator.cluster, bucket), operator };
     for (const step of [addAndChange, fillAndEvict, failAndRecover, remove]) await step(scene);
   });
+  expect(bucket.counts.other, "requests that could change the bucket").toBe(0);
 });

@@ -4,8 +4,13 @@ import { counted, formatBytes, formatCount, formatDuration, shownText } from "@c
 import type { Ui } from "../output/output.ts";
 
 /** What a removal gives up. */
-export function fetchedText({ cachedBytes, listedBytes }: Pick<OriginInfo, "cachedBytes" | "listedBytes">): string {
-  return `${formatBytes(cachedBytes)} had been fetched, and ${formatBytes(Math.max(0, listedBytes - cachedBytes))} had not`;
+export function fetchedText({
+  fileCount,
+  cachedBytes,
+  listedBytes,
+}: Pick<OriginInfo, "fileCount" | "cachedBytes" | "listedBytes">): string {
+  const restBytes = Math.max(0, listedBytes - cachedBytes);
+  return `${counted(fileCount, "listed file")}: ${formatBytes(cachedBytes)} fetched and cached, ${formatBytes(restBytes)} only in the bucket`;
 }
 
 function skippedText({ skippedCount, skippedKeys }: OriginInfo): string {

@@ -152,14 +152,14 @@ async function runRemove(text: string, flags: ServerFlags & { readonly yes?: tru
   if (!flags.yes) {
     if (!process.stdin.isTTY) throw new UsageError(`this would empty ${path}, and delete no object of ${url}`, "add --yes");
     ui.note(`${path} becomes an empty directory. No object of ${url} is deleted.`);
-    ui.note(`Of ${counted(origin.fileCount, "listed file")}, ${fetchedText(origin)}.`);
+    ui.note(`It has ${fetchedText(origin)}.`);
     await confirm("Remove this origin?", ui);
   }
   const last = await followSteps(server, { steps: (admin) => admin.originRemove({ path }), barOf: byFiles(origin.fileCount) }, ui);
   const result = { path, url, fileCount: last.fileCount, listedBytes: last.totalBytes, cachedBytes: last.doneBytes };
   ui.result(result, () => {
     ui.print(`${path} is an ordinary, empty directory now; no object of ${url} was deleted`);
-    ui.print(`of ${counted(result.fileCount, "listed file")}, ${fetchedText(result)}`);
+    ui.print(`it had ${fetchedText(result)}`);
   });
 }
 
