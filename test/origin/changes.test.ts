@@ -4,19 +4,19 @@ import { existsSync } from "node:fs";
 import { open, readdir, readFile, stat } from "node:fs/promises";
 import { computedBytes } from "@cfs/object-store/testing";
 import { whyNoMounts } from "@cfs/testkit";
+import type { FileHandle } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { withOriginBed } from "./origin-bed.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
-const mounted = test.skipIf(why !== null);
 const slow = { timeout: 120_000 };
 const mib = 1 << 20;
 
-const bytesAt = async (file, offsetBytes) => (await file.read(Buffer.alloc(4096), 0, 4096, offsetBytes)).buffer;
-const codeOf = (reading) => reading.then(String, ({ code }) => code);
+const bytesAt = async (file: FileHandle, offsetBytes: number) => (await file.read(Buffer.alloc(4096), 0, 4096, offsetBytes)).buffer;
+const codeOf = (reading: Promise<unknown>) => reading.then(String, (reason: unknown) => (reason as NodeJS.ErrnoException).code);
 
-mounted("a used directory follows its bucket", slow, () =>
+test.skipIf(why !== null)("a used directory follows its bucket", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket } = bed;
     for (const key of ["changed", "gone", "same", "tree/a/b", "turns", "hides", "hides/x"]) bucket.put(key, Buffer.from(key));
@@ -42,7 +42,7 @@ mounted("a used directory follows its bucket", slow, () =>
   }),
 );
 
-mounted("no read mixes two versions, and the next open is right", slow, () =>
+test.skipIf(why !== null)("no read mixes two versions, and the next open is right", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket } = bed;
     for (const key of ["obeys", "careless", "deleted"]) bucket.put(key, 16 * mib);
@@ -62,7 +62,7 @@ mounted("no read mixes two versions, and the next open is right", slow, () =>
         expect((await file.readFile()).equals(computedBytes(key, 0, 16 * mib))).toBe(true);
         continue;
       }
-      await expect(bytesAt(file, 12 * mib), key).rejects.toMatchObject({ code: expect.stringMatching(/ESTALE|EIO|-116/) });
+      expect(await codeOf(bytesAt(file, 12 * mib)), key).toMatch(/^(?:EIO|ESTALE|Unknown system error -116)$/);
       if (key === "deleted") expect(await codeOf(readFile(bed.at(key)))).toBe("ENOENT");
       else expect((await readFile(bed.at(key))).equals(next), key).toBe(true);
     }
@@ -70,13 +70,13 @@ mounted("no read mixes two versions, and the next open is right", slow, () =>
   }),
 );
 
-mounted("a failed request stores nothing, and leaves cached files readable", slow, () =>
+test.skipIf(why !== null)("a failed request stores nothing, and leaves cached files readable", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket } = bed;
     for (const key of ["cached", "cut", "denied", ...Array.from({ length: 12 }, (_, at) => `paged/${at}`)]) bucket.put(key, 50_000);
     bucket.pageKeys = 4;
     await bed.add({ refreshMs: 1_000 });
-    const isWhole = async (key) => (await readFile(bed.at(key))).equals(computedBytes(key, 0, 50_000));
+    const isWhole = async (key: string) => (await readFile(bed.at(key))).equals(computedBytes(key, 0, 50_000));
     expect(await isWhole("cached")).toBe(true);
 
     let cutsLeft = 2;
@@ -95,7 +95,8 @@ mounted("a failed request stores nothing, and leaves cached files readable", slo
     await bed.remount();
     expect(await codeOf(readFile(bed.at("denied")))).toBe("EIO");
     expect([await isWhole("cached"), await isWhole("cut"), existsSync(bed.at("denied"))]).toEqual([true, true, true]);
-    expect(await bed.status()).toMatchObject({ cachedBytes: 100_000, problem: expect.stringContaining("denies access") });
+    const { cachedBytes, problem } = await bed.status();
+    expect([cachedBytes, problem]).toEqual([100_000, expect.stringContaining("denies access")]);
     bucket.faultOf = () => null;
     await expect.poll(() => isWhole("denied").catch(String)).toBe(true);
   }),

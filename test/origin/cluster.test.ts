@@ -10,10 +10,9 @@ import { withOriginBed } from "./origin-bed.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
-const mounted = test.skipIf(why !== null);
 const mib = 1 << 20;
 
-mounted("mounts share each fetch, and go on when a server is killed", { timeout: 240_000 }, () =>
+test.skipIf(why !== null)("mounts share each fetch, and go on when a server is killed", { timeout: 240_000 }, () =>
   withOriginBed({ nodes: 3, drives: 1 }, async (bed) => {
     const { bucket, cluster } = bed;
     const keys = Array.from({ length: 240 }, (_, at) => `class-${at % 12}/sample-${at}`);
@@ -24,16 +23,17 @@ mounted("mounts share each fetch, and go on when a server is killed", { timeout:
     await bed.add();
     const others = [await cluster.mount("second"), await cluster.mount("third")];
     const tops = [bed.at(), ...others.map((_, at) => join(cluster.base, at === 0 ? "second" : "third", "data"))];
-    const isWhole = async (top, key, sizeBytes) => (await readFile(join(top, key))).equals(computedBytes(key, 0, sizeBytes));
+    const isWhole = async (top: string, key: string, sizeBytes: number) =>
+      (await readFile(join(top, key))).equals(computedBytes(key, 0, sizeBytes));
     expect(await Promise.all(tops.map((top) => isWhole(top, "model", 48 * mib)))).toEqual([true, true, true]);
     expect(bucket.sentBytes).toBeLessThanOrEqual(1.1 * 48 * mib);
 
-    let killed = null;
+    let killed = null as Promise<void> | null;
     bucket.faultOf = ({ token }) => {
       if (token !== null) killed ??= cluster.nodes[0].end("SIGKILL");
       return null;
     };
-    const epoch = async (top) => {
+    const epoch = async (top: string) => {
       const wrong = [];
       for (const key of keys) if (!(await isWhole(top, key, 70_000))) wrong.push(key);
       return wrong;
@@ -51,11 +51,11 @@ mounted("mounts share each fetch, and go on when a server is killed", { timeout:
   }),
 );
 
-mounted("moto has the objects", { timeout: 120_000 }, () =>
+test.skipIf(why !== null)("moto has the objects", { timeout: 120_000 }, () =>
   withOriginBed({}, async (bed) => {
     await using moto = await MotoServer.start();
     const store = await S3Store.open({ url: "s3://bucket", endpoint: moto.endpoint });
-    const put = (Key, Body) => store.request((client, Bucket) => client.putObject({ Bucket, Key, Body }));
+    const put = (Key: string, Body: Buffer) => store.request((client, Bucket) => client.putObject({ Bucket, Key, Body }));
     await store.request((client, Bucket) => client.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: "Enabled" } }));
     const objects = { "a b+c%41/ü?#.txt": randomBytes(100), large: randomBytes(9 * mib), older: randomBytes(5_000) };
     for (const [key, bytes] of Object.entries(objects)) await put(key, bytes);

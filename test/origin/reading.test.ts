@@ -9,15 +9,14 @@ import { withOriginBed } from "./origin-bed.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
-const mounted = test.skipIf(why !== null);
 const slow = { timeout: 120_000 };
 const mib = 1 << 20;
 
-const isWhole = async (path, key, sizeBytes) => (await readFile(path)).equals(computedBytes(key, 0, sizeBytes));
-const shell = async (script, cwd) =>
+const isWhole = async (path: string, key: string, sizeBytes: number) => (await readFile(path)).equals(computedBytes(key, 0, sizeBytes));
+const shell = async (script: string, cwd: string) =>
   expect(await run("sh", ["-ec", `cd "$0"; ${script}`, cwd], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
 
-mounted("each first read gives the object, and nothing changes the bucket", slow, () =>
+test.skipIf(why !== null)("each first read gives the object, and nothing changes the bucket", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket, mnt } = bed;
     const sizes = { empty: 0, tiny: 1, small: 100_000, "a b+c%41/ü.txt": mib + 1, "d/e/large": 21 * mib + 7 };
@@ -72,10 +71,10 @@ mounted("each first read gives the object, and nothing changes the bucket", slow
   }),
 );
 
-mounted("the size of a bucket or of an object costs no requests", slow, () =>
+test.skipIf(why !== null)("the size of a bucket or of an object costs no requests", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket } = bed;
-    const digits = (value, count) => String(Math.floor(value)).padStart(count, "0");
+    const digits = (value: number, count: number) => String(Math.floor(value)).padStart(count, "0");
     const keyAt = (at) => `${digits(at / 10_000, 3)}/${digits(at % 10_000, 4)}`;
     bucket.computed = { count: 10_000_000, keyAt, sizeBytes: 1_000 };
     bucket.put("007/huge", 100 * 2 ** 30);
@@ -97,7 +96,7 @@ mounted("the size of a bucket or of an object costs no requests", slow, () =>
   }),
 );
 
-mounted("keys that cannot be names are listed, and a wrong bucket is refused", slow, () =>
+test.skipIf(why !== null)("keys that cannot be names are listed, and a wrong bucket is refused", slow, () =>
   withOriginBed({}, async (bed) => {
     const { bucket, mnt } = bed;
     const odd = ["/abs", "../up", "./here", ".snapshots/x", "a", "n".repeat(256), "nul\0"];
@@ -125,7 +124,7 @@ mounted("keys that cannot be names are listed, and a wrong bucket is refused", s
   }),
 );
 
-mounted("a bucket larger than the drives can be read, and leaves room for other files", slow, () =>
+test.skipIf(why !== null)("a bucket larger than the drives can be read, and leaves room for other files", slow, () =>
   withOriginBed({ drives: 1, driveMiB: 400 }, async (bed) => {
     const keys = Array.from({ length: 24 }, (_, at) => `part-${at}`);
     for (const key of keys) bed.bucket.put(key, 50 * mib);

@@ -1,4 +1,5 @@
 /** Who needs a lease next. Only speed depends on this package; its README lists the guesses. */
+export { runAside } from "./aside.ts";
 export { DirectoryShares } from "./directory-shares.ts";
 export { FileShares } from "./file-shares.ts";
 export { IdleLeases } from "./idle-leases.ts";

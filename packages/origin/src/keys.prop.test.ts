@@ -50,6 +50,6 @@ test("ordinary spellings name the same place", () => {
   for (const url of ["b/x", "s3://", "s3://b/../x", "https://b/x"]) expect(() => cleanUrl(url)).toThrow("names no bucket");
   expect(cleanEndpoint("HTTP://host:9000/ ")).toBe("http://host:9000");
   for (const endpoint of ["host:9000", "ftp://host", "https://user:secret@host"]) expect(() => cleanEndpoint(endpoint)).toThrow("endpoint");
-  const meets = (url, endpoint = "") => overlaps({ url: "s3://b/x", endpoint: "" }, { url, endpoint });
+  const meets = (url: string, endpoint = "") => overlaps({ url: "s3://b/x", endpoint: "" }, { url, endpoint });
   expect([meets("s3://b"), meets("s3://b/x/y/"), meets("s3://b/xy"), meets("s3://b/x", "http://host")]).toEqual([true, true, false, false]);
 });

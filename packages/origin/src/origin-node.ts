@@ -106,13 +106,13 @@ export class OriginNode {
 
   /** `close` waits for the work. It has told its callers of an expected failure. */
   own(work: Promise<unknown>): void {
-    const ended = work.catch((reason: unknown) => {
+    const onError = (reason: unknown): void => {
+      // A defect stays an unhandled rejection, which ends the process.
       if (!(reason instanceof CfsError)) throw reason;
       this.parts.logger.debug("work of an origin failed", { reason: reason.message });
-    });
+    };
+    const ended: Promise<unknown> = work.catch(onError).finally(() => this.#running.delete(ended));
     this.#running.add(ended);
-    // A defect stays an unhandled rejection, which ends the process.
-    void ended.finally(() => this.#running.delete(ended));
   }
 
   async close(): Promise<void> {

@@ -7,6 +7,7 @@ import { locate, seek, seekData, seekHole } from "../state/queries.ts";
 import { Shell } from "../testing/shell.ts";
 import { clientId, root } from "../testing/world.ts";
 import { isUnlisted } from "./origin-marks.ts";
+import type { ImportedFile, OriginChange, RemovedFile } from "./origin-records.ts";
 import { originMarkOf } from "./origin-state.ts";
 
 const id = 7;
@@ -23,16 +24,16 @@ class Bed extends Shell {
   }
 
   /** The client gives its lease back first. */
-  must(change) {
-    for (const records of [this.world.client.inodes, this.world.client.dirents]) records.clear();
+  must(change: OriginChange) {
+    this.world.client.inodes.clear();
     this.world.must({ type: "changeOrigin", change });
   }
 
-  files(removed, added) {
+  files(removed: RemovedFile[], added: ImportedFile[]) {
     this.must({ kind: "files", directory: this.top, removed, added, uid: 1, gid: 2, time: this.world.time() });
   }
 
-  fill(segment, offsetBytes, ino = this.file) {
+  fill(segment: number, offsetBytes: number, ino = this.file) {
     const places = [0, 1, 2].map((drive) => ({ drive, container: segment, offsetBytes: 8192 }));
     const chunks = [{ storedOffsetBytes: 0, storedBytes: 100, rawBytes: 100, codec: 0 }];
     const pieces = [{ ino, offsetBytes, lengthBytes: 100, source: { kind: "chunk", segment, chunkIndex: 0, rawOffsetBytes: 0 } }];
@@ -100,6 +101,7 @@ test("a replaced file stays for the session that has it open", async () => {
 test("no client changes an origin, or shares its holes", () => {
   const bed = new Bed();
   const { top, file, own, world } = bed;
+  world.client.fetch({ kind: "dirent", parent: top, name: "f" }, world.server);
   const refused = [
     bed.write(file, 0, "", { lengthBytes: 1, source: { kind: "payload" } }),
     bed.set(file, { sizeBytes: 0 }),

@@ -73,7 +73,7 @@ export class HeldLeases {
     return this.#index.countIn(slot);
   }
 
-  oldestInodes(): MapIterator<LeaseKey> {
+  oldestInodes(): IterableIterator<LeaseKey> {
     return this.#inodes.keys();
   }
 

@@ -28,8 +28,8 @@ function opened(take: () => Promise<void> = () => Promise.resolve()): {
 }
 
 test("above the limit the oldest leases go back together", () => {
-  const [alone, together] = [[], []];
-  const release = (lease) => alone.push(lease);
+  const [alone, together]: unknown[][] = [[], []];
+  const release = (lease: GrantedLease) => alone.push(lease);
   const leases = new Leases({ ...idleParts(new ManualClock()), release, releaseClosed: (some) => together.push(some) });
   const keys = Array.from({ length: inodeLeasesMax + 1 }, (_, at) => inodeNumber(at + 1, 4));
   leases.granted(keys.map((key, at) => ({ key, mode: "read", number: at + 1 })));

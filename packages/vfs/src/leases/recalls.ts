@@ -9,6 +9,7 @@
 import { isSlotKey, leaseStrength, modeLeft, slotOfKey } from "@cfs/core";
 import type { GrantedLease, LeaseKey, LeaseMode, Recall, ReleaseDetails } from "@cfs/core";
 import type { IdleLeases, Turns } from "@cfs/guesses";
+import { runAside } from "@cfs/guesses";
 import type { HeldLeases } from "./held-leases.ts";
 import type { LeaseHistory } from "./lease-history.ts";
 import { PageGate } from "./page-gate.ts";
@@ -169,10 +170,11 @@ export class Recalls {
   limitInodes(): void {
     const { held } = this.#state;
     if (held.inodeCount - this.#pending.size <= inodeLeasesMax) return;
-    // Most can go together, with one message for each slot. It never rejects.
+    // Most can go together, with one message for each slot.
     const excessCount = held.inodeCount - this.#pending.size - inodeLeasesMax + trimmedCount;
-    const oldest = held.oldestInodes().filter((key) => held.isPlain(key) && !this.#pending.has(key));
-    void this.giveBack(oldest.take(excessCount).toArray(), "none");
+    const oldest: LeaseKey[] = [];
+    for (const key of held.oldestInodes()) if (held.isPlain(key) && !this.#pending.has(key) && oldest.push(key) === excessCount) break;
+    runAside(this.giveBack(oldest, "none"));
     for (const takesOpen of [false, true]) {
       for (const key of held.oldestInodes()) {
         if (held.inodeCount - this.#pending.size <= inodeLeasesMax - trimmedCount) return;
