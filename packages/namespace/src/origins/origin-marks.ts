@@ -43,5 +43,5 @@ export function shownAllocatedBytes(inode: Marked & Pick<Inode, "allocatedBytes"
 export function originNameError(context: ApplyContext, parent: Marked, victim: Marked | null): ErrorCode | null {
   if (context.clientId === null) return null;
   if (hasOrigin(parent)) return "READ_ONLY";
-  return victim !== null && hasOrigin(victim) ? "BUSY" : null;
+  return victim !== null && isOriginTop(victim) ? "BUSY" : null;
 }
