@@ -186,7 +186,7 @@ export class Engine implements NodeEngine {
     const sessions = (): SessionServer => this.sessions;
     this.inspection = new Inspection(shards);
     this.paths = new PathSearch(shards);
-    this.views = new Views(shards);
+    this.views = new Views(shards, () => this.origin?.look);
     const { views, inspection } = this;
     this.snapshots = new Snapshots({ shards, views, inspection, sessions, clock });
     const { snapshots } = this;

@@ -47,6 +47,7 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
   "STALE_HANDLE",
   "QUOTA",
   "CROSS_DEVICE",
+  "READ_ONLY",
   "TOO_MANY_LINKS",
 ]);
 

@@ -6,18 +6,21 @@ import { setImmediate } from "node:timers/promises";
 import type { BrowseDirectoryReply, BrowseDirectoryRequest, BrowsedEntry, FileFacts, FileVersion } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import type { Name } from "@cfs/core";
-import { live } from "@cfs/namespace";
+import { isUnlisted, live } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import type { LongLists } from "../lists/long-lists.ts";
 import { deletedAt, deletedEntry, deletedPage, listDeleted } from "./deleted-entries.ts";
 import { directoryList, isBrowsed } from "./directory-list.ts";
-import { Reach, spelled, wayTo } from "./reach.ts";
+import { mustBeListed, presentWayTo, Reach, spelled, wayTo } from "./reach.ts";
 import type { ReachPorts } from "./reach.ts";
 
 const pageEntries = 200;
 const snapshotsPerTurn = 32;
 
-function factsOf({ kind, sizeBytes, entryCount, uid, gid, mode, mtimeSec, mtimeNsec }: Inode): FileFacts {
+function factsOf(inode: Inode): FileFacts {
+  const { kind, sizeBytes, uid, gid, mode, mtimeSec, mtimeNsec } = inode;
+  // A bucket has no prefix without a key.
+  const entryCount = Math.max(inode.entryCount, Number(isUnlisted(inode)));
   return { kind, sizeBytes, entryCount, uid, gid, mode, modifiedMs: mtimeSec * 1000 + Math.floor(mtimeNsec / 1e6) };
 }
 
@@ -25,8 +28,9 @@ async function listDirectory(reach: Reach, lists: LongLists, request: BrowseDire
   const { views } = reach.engine;
   const snapshot = request.snapshot === "" ? null : await reach.snapshot(request.snapshot);
   const path = reach.path(request.path, snapshot);
-  const { end: present } = await wayTo(reach.engine, live, path);
-  const end = snapshot === null ? present : (await reach.wayIn(snapshot, path)).end;
+  const now = await (snapshot === null ? presentWayTo(reach.engine, path) : wayTo(reach.engine, live, path));
+  const [{ end: present }, { line, end }] = [now, snapshot === null ? now : await reach.wayIn(snapshot, path)];
+  if (snapshot !== null) mustBeListed(line.at(-1), snapshot);
   const head = { path: spelled(path), top: spelled(reach.path("", snapshot)), facts: end && factsOf(end) };
   if (end?.kind !== "directory") return { ...head, entries: [], next: 0 };
   const cut = snapshot?.cut ?? live;

@@ -9,7 +9,7 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isDeleted, ViewTree } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { live, nameBytesMax } from "@cfs/namespace";
+import { isUnlisted, live, nameBytesMax } from "@cfs/namespace";
 import type { Inode, Snapshot, Tenant } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../policies/tenant-realm.ts";
@@ -56,6 +56,20 @@ export async function wayTo({ views }: Ports<"views">, cut: number, path: string
     ino = name === undefined || inode.kind !== "directory" ? undefined : (await views.dirent(cut, ino, name))?.ino;
   }
   return { line, end: line[names.length] ?? null };
+}
+
+/** As `wayTo` for the live tree, but with the names that only a bucket has so far. */
+export async function presentWayTo({ views }: Ports<"views">, path: string): Promise<Way> {
+  await views.lookAlong(namesOf(path));
+  return wayTo({ views }, live, path);
+}
+
+/** For the last inode of a way in a snapshot. */
+export function mustBeListed(inode: Inode | undefined, { name }: Snapshot): void {
+  if (inode === undefined || !isUnlisted(inode)) return;
+  throw new CfsError("IO", `this directory shows a bucket, and had not been listed when the snapshot ${name} was taken`, {
+    details: { next: "before a snapshot, run: cfs admin origin refresh --all" },
+  });
 }
 
 export function tenantsOf({ shards }: Ports<"shards">): Tenant[] {

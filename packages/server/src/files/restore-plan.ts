@@ -4,14 +4,14 @@ import { CfsError, isReservedName, serviceFolderOn, serviceFolderRefusal, shellW
 import type { Name } from "@cfs/core";
 import { isTopAt } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { isCached, isRetained, live } from "@cfs/namespace";
+import { hasOrigin, isCached, isRetained, live } from "@cfs/namespace";
 import type { Inode, Snapshot } from "@cfs/namespace";
 import type { ListedTrash } from "@cfs/session/server";
 import type { Caller } from "@cfs/trust";
 import { TenantRealm } from "../policies/tenant-realm.ts";
 import { pairsOf } from "../sites/pair-book.ts";
 import { deletedAt, entryIdOf, parseEntryId } from "./deleted-entries.ts";
-import { above, namesOf, Reach, spelled, topOf, wayTo } from "./reach.ts";
+import { above, mustBeListed, namesOf, Reach, spelled, topOf, wayTo } from "./reach.ts";
 import type { ReachPorts, Way } from "./reach.ts";
 import { isRootAdmin, mustExposeNothing } from "./restore-borders.ts";
 
@@ -56,6 +56,7 @@ function mustBeUnused({ target, present: { end }, mayGoAnywhere }: Places): void
 async function inSnapshot(reach: Reach, snapshot: Snapshot, places: Places): Promise<Source> {
   const { path, target, present, mayGoAnywhere } = places;
   const { line, end: from } = await reach.wayIn(snapshot, path);
+  mustBeListed(line.at(-1), snapshot);
   if (from === null) {
     const next = `see what it has: cfs admin ls --snapshot ${snapshot.name}`;
     throw new CfsError("NOT_FOUND", `the snapshot ${snapshot.name} has no ${spelled(path)}`, { details: { next } });
@@ -111,6 +112,10 @@ function mustHavePlace({ path, target, present, mayGoAnywhere }: Places): void {
   if (own !== undefined || (target !== path && names.at(-1) === ".snapshots"))
     throw new CfsError("NOT_PERMITTED", `the name ${spelled(own ?? ".snapshots")} belongs to cfs itself`, {
       details: { next: "restore the directory above it, or choose another name" },
+    });
+  if (present.line.some(hasOrigin))
+    throw new CfsError("READ_ONLY", `${spelled(target)} belongs to a directory that shows a bucket, which cfs does not change`, {
+      details: { next: "restore it to a place outside (--to PATH)" },
     });
   const last = present.line.at(-1);
   const reached = spelled(`/${names.slice(0, present.line.length - 1).join("/")}`);

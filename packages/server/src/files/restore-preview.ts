@@ -2,7 +2,7 @@
 import type { RestorePlanReply } from "@cfs/api";
 import type { InodeNumber } from "@cfs/core";
 import type { Ports } from "@cfs/engine";
-import { isKeptTop } from "@cfs/namespace";
+import { isKeptTop, isUnlisted } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { PairBook } from "../sites/pair-book.ts";
 import type { PairPorts } from "../sites/pair-book.ts";
@@ -25,7 +25,8 @@ async function firstEntries(
   if (cut !== undefined) {
     const page = await engine.views.list(cut, parent, 0, entriesMax / 2);
     const inodes = await Promise.all(page.entries.map(({ ino }) => engine.views.inode(cut, ino)));
-    return { entries: inodes.filter((inode) => inode !== null), isEnd: page.isEnd };
+    const entries = inodes.filter((inode) => inode !== null);
+    return { entries, isEnd: page.isEnd && !entries.some(isUnlisted) };
   }
   let page = await trashPage(engine, { parent });
   const entries = [...page.entries];

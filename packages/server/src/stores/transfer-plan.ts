@@ -7,7 +7,7 @@ import { CfsError, isReservedName, rootInode, serviceFolderOn, serviceFolderRefu
 import { isTopAt } from "@cfs/engine";
 import { live } from "@cfs/namespace";
 import type { Caller } from "@cfs/trust";
-import { namesOf, Reach, spelled, tenantsOf, wayTo } from "../files/reach.ts";
+import { mustBeListed, namesOf, Reach, spelled, tenantsOf, wayTo } from "../files/reach.ts";
 import type { ReachPorts, Way } from "../files/reach.ts";
 import { tenantOn } from "../files/restore-borders.ts";
 import type { FrontEnd } from "../fleet/front-ends.ts";
@@ -64,6 +64,7 @@ export async function planTransfer(
   const present = await wayTo(engine, live, path);
   if (asked.isUpload) await mustTakeUploads(engine, path, present);
   const then = snapshot && (await reach.wayIn(snapshot, path));
+  if (snapshot !== null) mustBeListed(then?.line.at(-1), snapshot);
   if (then !== null && then.end?.kind !== "file") throw new CfsError("NOT_FOUND", `the snapshot has no file ${spelled(path)}`);
   const own = tenantsOf(engine).find(({ id }) => id === reach.tenantId);
   const depth = await bucketDepthOn(engine, fronts, caller, { ...present, path });

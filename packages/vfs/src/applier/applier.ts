@@ -1,5 +1,6 @@
 /**
- * The applier makes a live directory equal to a directory of a source, and moves no file data.
+ * The applier makes a live directory equal to a directory of a source. It moves only the file
+ * data of origins.
  * docs/internals/applier.md describes its passes.
  *
  * Invariants: it goes from inode to inode, so it never follows a symbolic link. It changes an
@@ -8,7 +9,7 @@
  */
 import { CfsError, draftName, isDraftIn } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { cloneBytesMax, isCached, isKeptTop } from "@cfs/namespace";
+import { cloneBytesMax, hasOrigin, isCached, isKeptTop, isUnlisted } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { Clearing, hasServiceFolder, linkedFilesMax } from "./clearing.ts";
 import type { Tops } from "./clearing.ts";
@@ -62,8 +63,8 @@ export class Applier {
     if (mark === null) return void (await this.#finishDirectory(from, to));
     await this.#walk.settle();
     await this.#copies.copyAttributes(from, to, mark);
-    // With the mark, the same command adds the rest when the quota allows it.
-    if (this.#walk.quotaRefusalCount > 0) return;
+    // With the mark, the same command adds the rest when the quota or the bucket allows it.
+    if (this.#walk.quotaRefusalCount + this.#walk.unfetchedCount > 0) return;
     await beforeUnmarking?.();
     // The mode may no longer allow it.
     await tree.setXattr(to, mark, null, { ...caller, groups: null });
@@ -85,8 +86,11 @@ export class Applier {
   async #count(directory: Inode): Promise<number> {
     const { source, caller } = this.#options;
     if (this.#isTarget(directory) || !(await mayCopy(source, directory, caller))) return 0;
-    let count = directory.entryCount;
-    if (directory.nlink <= 2) return count;
+    const isKnown = !hasOrigin(directory);
+    // A restore enters an origin only if that has been removed since.
+    if (!isKnown && this.#tops.isRestore) return 0;
+    let count = isKnown ? directory.entryCount : 0;
+    if (isKnown && directory.nlink <= 2) return count;
     const add = async (inode: Inode): Promise<void> => {
       // The copy meets the same error, and reports it.
       const below = await this.#count(inode).catch(() => 0);
@@ -94,6 +98,7 @@ export class Applier {
     };
     await this.#walk.withBranches(async (branch) => {
       for await (const entries of pagesOf(source, directory, false)) {
+        if (!isKnown) count += entries.length;
         for (const { inode } of entries) {
           await this.#walk.step();
           if (inode.kind === "directory") await branch(() => add(inode));
@@ -118,8 +123,8 @@ export class Applier {
           if (this.#isTarget(inode) || isDraftIn(above?.name, name)) continue;
           if (this.#tops.isRestore && (await hasServiceFolder(tree, { parent: to.ino, name }))) continue;
           const [path, at, there] = [{ above, name }, { parent: to.ino, name, mayGetLock }, await names.find(entry)];
-          if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path)));
-          else await this.#walk.entry(path, () => this.#file(inode, at, there, path));
+          if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path), inode));
+          else await this.#walk.entry(path, () => this.#file(inode, at, there, path), inode);
         }
       }
     });
@@ -132,6 +137,12 @@ export class Applier {
   async #directory(from: Inode, at: Place, there: Inode | null, path: Path): Promise<void> {
     const { source, tree, caller } = this.#options;
     await mustCopy(source, from, caller);
+    if (there !== null && hasOrigin(there)) {
+      if (this.#tops.isRestore && (hasOrigin(from) || from.entryCount === 0)) return void this.#walk.result.unchangedCount++;
+      throw new CfsError("BUSY", "it shows a bucket now, and so takes no files");
+    }
+    if (!source.isLive && isUnlisted(from))
+      throw new CfsError("IO", "it shows a bucket, and had not been listed when the snapshot was taken");
     // It can be another directory that could not go. A locked file in it must not stop the others.
     const isKept = there?.kind === "directory";
     if (isKept && caller.uid !== 0 && there.uid !== caller.uid)
@@ -199,7 +210,7 @@ export class Applier {
 
   /** A draft costs one more command. So only a file that may stay incomplete for long gets one. */
   async #makeFile(from: Inode, at: Place): Promise<InodeNumber> {
-    const needsDraft = at.mayGetLock || this.#options.tree.hasQuotas || from.sizeBytes > cloneBytesMax;
+    const needsDraft = at.mayGetLock || this.#options.tree.hasQuotas || from.sizeBytes > cloneBytesMax || hasOrigin(from);
     if (from.kind === "file" && needsDraft) {
       const name = draftName(this.#tops.isRestore ? "restore" : "clone", `of-${from.ino}`);
       return this.#copies.makeByDraft(from, at, { parent: at.parent, name });

@@ -4,11 +4,12 @@
  *
  * In a restore, the source has the inode numbers of the target. What it has in another place waits
  * in a stash. All else is removed under its own name.
- * Invariant: a restore leaves alone what no snapshot shows: drafts, and the files of caches.
+ * Invariant: a restore leaves alone what no snapshot shows: drafts, and the files of caches. It
+ * does not enter an origin.
  */
 import { CfsError, isDraftIn, isServiceFolderName } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isKeptTop, isRetained } from "@cfs/namespace";
+import { hasOrigin, isCached, isKeptTop, isOriginTop, isRetained, isUnlisted } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { isUntouched } from "./inode-copies.ts";
 import type { InodeCopies } from "./inode-copies.ts";
@@ -94,7 +95,9 @@ export class Clearing {
     const { tree, source, caller } = this.#options;
     if (source.isLive && directory.ino === this.#tops.from.ino) throw new CfsError("INVALID", "the source lies inside the target");
     if (caller.uid !== 0 && directory.uid !== caller.uid) throw new CfsError("NOT_PERMITTED", `it belongs to user ${directory.uid}`);
-    if (this.#tops.isRestore && isCached(directory)) return;
+    if (hasOrigin(directory) || (this.#tops.isRestore && isCached(directory))) return;
+    // Nobody knows what may stay. The second pass reports that.
+    if (from !== null && !source.isLive && isUnlisted(from)) return;
     if (this.#isStashing && from === null) await this.#stashes.forbidIn(directory.ino);
     const names = from !== null && (await mayCopy(source, from, caller)) ? new NameCursor(source, from) : null;
     await this.#walk.withBranches(async (branch) => {
@@ -108,7 +111,7 @@ export class Clearing {
           const isDraft = isDraftIn(above?.name, name);
           if (isDraft && from !== null && this.#tops.isRestore && !name.startsWith(".cfs-draft-restore-")) continue;
           const [path, there] = [{ above, name }, isDraft ? null : ((await names?.find(entry)) ?? null)];
-          const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, at, there, path));
+          const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, at, there, path), there);
           await (inode.kind === "directory" ? branch(visit) : visit());
         }
       }
@@ -172,6 +175,7 @@ export class Clearing {
   async #takeOut(ino: InodeNumber, at: EntryName, path: Path, stash: Stash | null): Promise<void> {
     const { tree, caller } = this.#options;
     const inode = await tree.existing(ino);
+    if (isOriginTop(inode)) throw new CfsError("BUSY", "it stays, because it shows a bucket");
     if (isKeptTop(inode)) throw new CfsError("BUSY", `it stays, because it ${isCached(inode) ? "is a cache" : "has a retention default"}`);
     await this.#copies.open(await tree.existing(at.parent));
     // One name is enough to keep a file.

@@ -11,7 +11,7 @@ import type { Inode } from "@cfs/namespace";
 import { Applier } from "./applier.ts";
 import { InodeCopies } from "./inode-copies.ts";
 import type { EntryName } from "./live-tree.ts";
-import { mustEnter, resolvePath, shownPath } from "./tree-paths.ts";
+import { mustEnter, mustHaveNoOrigin, resolvePath, shownPath } from "./tree-paths.ts";
 import { mayCopy } from "./tree-source.ts";
 import { walking } from "./walk.ts";
 import type { ApplyOptions, ApplyResult, Walk } from "./walk.ts";
@@ -31,6 +31,7 @@ export function clone(options: ApplyOptions, from: Inode, target: readonly Name[
     if (name === undefined) throw new CfsError("EXISTS", "the target is the root of the file system");
     const { inode: parent } = await resolvePath(tree, above, caller);
     await mustEnter(tree, parent, above, caller);
+    mustHaveNoOrigin(parent, shownPath(above));
     const at = { parent: parent.ino, name };
     await (from.kind === "directory" ? cloneTree : cloneFile)(walk, from, at, shownPath(target));
   });
@@ -51,6 +52,7 @@ async function cloneTree(walk: Walk, from: Inode, at: EntryName, path: string): 
   const to = (await tree.child(at.parent, at.name)) ?? (await makeTop(walk, from, at, path));
   if (source.isLive && to.ino === from.ino) throw new CfsError("INVALID", `${path} is the source itself`);
   if (to.kind !== "directory") throw new CfsError("EXISTS", `${path} exists, and is a ${to.kind}`);
+  mustHaveNoOrigin(to, path);
   if (caller.uid !== 0 && to.uid !== caller.uid) throw new CfsError("EXISTS", `${path} exists, and belongs to user ${to.uid}`);
   if (to.entryCount > 0 && !mark.equals((await tree.xattr(to.ino, unfinishedMark)) ?? Buffer.of()))
     throw new CfsError("NOT_EMPTY", `${path} is not empty`, { details: { next: "name a new or an empty directory" } });

@@ -11,6 +11,7 @@ import {
   accessAclName,
   cloneBytesMax,
   defaultAclName,
+  hasOrigin,
   inodeFlag,
   isInGroup,
   isOwnXattr,
@@ -18,6 +19,7 @@ import {
   isSealed,
   setGid,
   setUid,
+  shownAllocatedBytes,
 } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { AttributeChange } from "../ports/vfs.ts";
@@ -28,6 +30,7 @@ type Wanted = Pick<Inode, "uid" | "gid" | "mode" | "flags" | "xattrNames">;
 type XattrChange = readonly [name: string, value: Uint8Array | null];
 
 const sealing: number = inodeFlag.immutable | inodeFlag.appendOnly;
+const fetchedBytesMax = 1 << 20;
 
 function isAcl(name: string): boolean {
   return name === accessAclName || name === defaultAclName;
@@ -119,10 +122,10 @@ export class InodeCopies {
     await this.open(to);
     if (from.kind === "file") {
       if (to.sizeBytes > 0 || to.hasExtents) await tree.setAttributes(to.ino, { sizeBytes: 0 }, caller);
-      await this.#copyData(from, to.ino);
+      await (hasOrigin(from) ? this.#copyBytes(from, to.ino) : this.#copyData(from, to.ino));
       if ((await tree.existing(to.ino)).sizeBytes !== from.sizeBytes)
         await tree.setAttributes(to.ino, { sizeBytes: from.sizeBytes }, caller);
-      this.#walk.result.clonedBytes += from.allocatedBytes;
+      this.#walk.result.clonedBytes += shownAllocatedBytes(from);
     }
     await this.copyAttributes(from, to.ino);
   }
@@ -140,6 +143,20 @@ export class InodeCopies {
     }
   }
 
+  /** Shared extents would turn all that is not fetched into zeros. */
+  async #copyBytes({ ino, sizeBytes }: Inode, target: InodeNumber): Promise<void> {
+    const { source, tree, caller } = this.#options;
+    for (let at = 0; at < sizeBytes; at += fetchedBytesMax) {
+      const lengthBytes = Math.min(fetchedBytesMax, sizeBytes - at);
+      const piece = await source.read(ino, at, lengthBytes);
+      const bytes = Buffer.concat(piece.parts);
+      piece.release();
+      if (bytes.length !== lengthBytes) throw new CfsError("IO", `a read has given ${bytes.length} of ${lengthBytes} bytes`);
+      await tree.write(target, at, bytes, caller);
+      await this.#walk.step(0);
+    }
+  }
+
   async #nextData(ino: InodeNumber, offsetBytes: number): Promise<number> {
     try {
       return await this.#options.source.seekData(ino, offsetBytes);
@@ -151,16 +168,16 @@ export class InodeCopies {
 
   #wanted(from: Inode, to: Inode): Wanted {
     const { caller } = this.#options;
+    // A copy has no lock, and no mark of a cache or an origin.
+    const flags = from.flags & ~(isRetained(from) ? inodeFlag.immutable : 0) & ~(hasOrigin(from) ? inodeFlag.noAtime : 0);
     if (caller.uid === 0) {
-      // A copy has no lock, and no mark of a cache.
-      const flags = isRetained(from) ? from.flags & ~inodeFlag.immutable : from.flags;
       return { uid: from.uid, gid: from.gid, mode: from.mode, flags, xattrNames: from.xattrNames.filter((name) => !isOwnXattr(name)) };
     }
     const gid = isInGroup(caller, from.gid) ? from.gid : to.gid;
     const keepsGroup = gid === from.gid && isInGroup(caller, gid);
     const lost = (caller.uid === from.uid ? 0 : setUid) | (keepsGroup ? 0 : setGid);
     const xattrNames = from.xattrNames.filter((name) => name.startsWith("user.") || isAcl(name));
-    return { uid: caller.uid, gid, mode: from.mode & ~lost, flags: from.flags & ~sealing, xattrNames };
+    return { uid: caller.uid, gid, mode: from.mode & ~lost, flags: flags & ~sealing, xattrNames };
   }
 
   /** ACLs come last, because they can take the right to set the others. */
@@ -220,6 +237,6 @@ export class InodeCopies {
     const isNewer = to.birthSec > from.ctimeSec || (to.birthSec === from.ctimeSec && to.birthNsec > from.ctimeNsec);
     if ((source.isLive && !isNewer) || !(await this.hasAttributesOf(from, to))) return false;
     // The server may have refused a piece, and taken the commands behind it.
-    return (await tree.allocatedBytes(to.ino)) === (from.isAllocatedStale ? await tree.allocatedBytes(from.ino) : from.allocatedBytes);
+    return (await tree.allocatedBytes(to.ino)) === (from.isAllocatedStale ? await tree.allocatedBytes(from.ino) : shownAllocatedBytes(from));
   }
 }

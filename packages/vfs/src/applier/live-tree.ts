@@ -12,6 +12,7 @@ import { seekData } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { Fetcher } from "../cache/fetcher.ts";
+import type { OriginLooks } from "../cache/origin-looks.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { ChangeTerms, CommandRunner } from "../commands/command-runner.ts";
@@ -31,6 +32,7 @@ import type { TreeEntry, TreePage, TreeSource } from "./tree-source.ts";
 export interface LiveTreeParts {
   readonly state: PartialState;
   readonly fetcher: Fetcher;
+  readonly origins: OriginLooks;
   readonly attempts: Attempts;
   readonly commands: CommandRunner;
   readonly durability: Durability;
@@ -99,16 +101,17 @@ export class LiveTree implements TreeSource {
   }
 
   child(parent: InodeNumber, name: Name): Awaitable<Inode | null> {
-    const { attempts, state, tree } = this.#parts;
+    const { attempts, origins, state, tree } = this.#parts;
     return attempts.run(() => {
-      const dirent = state.dirent(tree.inodeOf(parent).ino, name);
+      origins.beforeLookup(tree.inodeOf(parent), name);
+      const dirent = state.dirent(parent, name);
       return dirent && copyOf(state.inode(dirent.ino));
     });
   }
 
   async page(directory: InodeNumber, after: number, isForCopy: boolean): Promise<TreePage> {
-    const { fetcher } = this.#parts;
-    await this.existing(directory);
+    const { attempts, fetcher, origins, tree } = this.#parts;
+    await attempts.run(() => origins.beforeOpen(tree.inodeOf(directory)));
     const page = await fetcher.page(directory, after, pageEntries, isForCopy);
     fetcher.learnPage(directory, page);
     // The cache knows the changes that the page lacks.

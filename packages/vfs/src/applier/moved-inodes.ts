@@ -6,6 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { hasOrigin } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { isUntouched } from "./inode-copies.ts";
 import { NameCursor, pagesOf } from "./tree-source.ts";
@@ -43,10 +44,12 @@ export class MovedInodes {
 
   async #searchIn(directory: Inode): Promise<void> {
     const { tree, source } = this.#walk.options;
+    // Nothing leaves an origin.
+    if (hasOrigin(directory)) return;
     const present = await this.#presentOf(directory);
     const isSame = present !== null && isUntouched(directory, present);
     if (isSame && directory.nlink <= 2) return;
-    const names = present === null || isSame ? null : new NameCursor(tree, present);
+    const names = present === null || isSame || hasOrigin(present) ? null : new NameCursor(tree, present);
     await this.#walk.withBranches(async (branch) => {
       for await (const entries of pagesOf(source, directory, false)) {
         for (const entry of entries) {

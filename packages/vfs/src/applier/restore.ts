@@ -6,7 +6,7 @@ import { Applier } from "./applier.ts";
 import { hasServiceFolder } from "./clearing.ts";
 import { cloneFile } from "./clone.ts";
 import { InodeCopies } from "./inode-copies.ts";
-import { shownPath, wayTo } from "./tree-paths.ts";
+import { mustHaveNoOrigin, shownPath, wayTo } from "./tree-paths.ts";
 import { walking } from "./walk.ts";
 import type { ApplyOptions, ApplyResult } from "./walk.ts";
 
@@ -37,6 +37,7 @@ export function restore(
         const next = "move it away, or restore to another place with --to";
         throw new CfsError("NOT_DIRECTORY", `${shownPath(path)} is a ${present.kind} now`, { details: { next } });
       }
+      mustHaveNoOrigin(present, shownPath(path));
       to = present.ino;
     }
     await walk.settle();

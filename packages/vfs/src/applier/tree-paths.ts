@@ -1,7 +1,7 @@
 /** Paths in a live tree and in snapshots. No function here follows a symbolic link. */
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { mayExecute } from "@cfs/namespace";
+import { hasOrigin, mayExecute } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Caller } from "../ports/vfs.ts";
 import type { LiveTree } from "./live-tree.ts";
@@ -30,6 +30,12 @@ export async function mustEnter(source: TreeSource, directory: Inode, names: rea
   if (directory.kind !== "directory") throw new CfsError("NOT_DIRECTORY", `${shownPath(names)} is a ${directory.kind}`);
   if (!(await mayUse(source, directory, caller, mayExecute)))
     throw new CfsError("ACCESS_DENIED", `user ${caller.uid} may not enter ${shownPath(names)}`);
+}
+
+/** For a directory that a clone or a restore would write to. */
+export function mustHaveNoOrigin(directory: Inode, path: string): void {
+  if (!hasOrigin(directory)) return;
+  throw new CfsError("READ_ONLY", `${path} shows a bucket, which cfs does not change`, { details: { next: "name a target outside of it" } });
 }
 
 /** With `snapshots`, the path may lead through `.snapshots/NAME`. */

@@ -1,9 +1,9 @@
 /** What the applier reads: a tree that it never changes, such as a snapshot or a live directory. */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, mayAccess, mayExecute, mayRead } from "@cfs/namespace";
+import { accessAclName, hasOrigin, mayAccess, mayExecute, mayRead } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import type { Awaitable, Caller } from "../ports/vfs.ts";
+import type { Awaitable, Caller, ReadResult } from "../ports/vfs.ts";
 
 export interface TreeEntry {
   readonly name: Name;
@@ -30,6 +30,8 @@ export interface TreeSource {
   xattr(ino: InodeNumber, name: string): Awaitable<Uint8Array | null>;
   /** As lseek(2) with SEEK_DATA. */
   seekData(ino: InodeNumber, offsetBytes: number): Awaitable<number>;
+  /** For a file of an origin, which has no extents to share. */
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult>;
   /** Gives a live file a range of at most `cloneBytesMax`, at the same offset. */
   copy(file: Inode, offsetBytes: number, lengthBytes: number, target: InodeNumber, caller: Caller): Awaitable<unknown>;
 }
@@ -54,7 +56,7 @@ export async function mustCopy(source: TreeSource, inode: Inode, caller: Caller)
 
 /** The next page is on its way while the caller works on one. */
 export async function* pagesOf(source: TreeSource, directory: Inode, isForCopy: boolean): AsyncGenerator<readonly TreeEntry[], void> {
-  let coming = directory.entryCount === 0 ? null : source.page(directory.ino, 0, isForCopy);
+  let coming = directory.entryCount === 0 && !hasOrigin(directory) ? null : source.page(directory.ino, 0, isForCopy);
   while (coming !== null) {
     const { entries, next }: TreePage = await coming;
     coming = next === null ? null : source.page(directory.ino, next, isForCopy);

@@ -11,7 +11,7 @@ import { pageEntries } from "./tree-source.ts";
 import type { TreeSource } from "./tree-source.ts";
 
 export interface SnapshotViews {
-  viewAt(cut: number): Pick<Remote, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "seek">;
+  viewAt(cut: number): Pick<Remote, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
 }
 
 export function viewSource(tree: LiveTree, views: SnapshotViews, cut: number): TreeSource {
@@ -37,6 +37,7 @@ export function viewSource(tree: LiveTree, views: SnapshotViews, cut: number): T
     },
     xattr: (ino, name) => view.fetchXattr(ino, name),
     seekData: (ino, offsetBytes) => view.seek(ino, offsetBytes, seekData),
+    read: (ino, offsetBytes, lengthBytes) => view.read(ino, offsetBytes, lengthBytes),
     async copy(file, offsetBytes, lengthBytes, target, caller) {
       const { ino, allocatedBytes } = file;
       if (file.hasExtents) return tree.copyFromView({ cut, ino, offsetBytes, lengthBytes, allocatedBytes }, target, caller);

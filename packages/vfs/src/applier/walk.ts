@@ -6,6 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ErrorCode, Name } from "@cfs/core";
+import { hasOrigin } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Caller } from "../ports/vfs.ts";
 import type { LiveTree } from "./live-tree.ts";
@@ -101,6 +102,8 @@ export class Walk {
   /** The run ends when quotas have refused more entries. */
   quotaRefusalsMax: number = Infinity;
   quotaRefusalCount: number = 0;
+  /** Entries that a bucket has not given. */
+  unfetchedCount: number = 0;
   readonly #whenDurable: () => Promise<void>;
   readonly #from: Inode;
   #progress: ApplyProgress = { phase: "counting", doneCount: 0, totalCount: null };
@@ -157,13 +160,19 @@ export class Walk {
     this.options.signal.throwIfAborted();
   }
 
-  /** An error that concerns only this entry becomes a problem. */
-  async entry(path: Path, work: () => Promise<unknown>): Promise<void> {
+  /**
+   * An error that concerns only this entry becomes a problem. `from` is what the source has there:
+   * a bucket that fails must not stop the files beside its origin.
+   */
+  async entry(path: Path, work: () => Promise<unknown>, from: Inode | null = null): Promise<void> {
     try {
       await work();
     } catch (reason) {
-      if (this.#failure !== null || !(reason instanceof CfsError) || !entryErrors.has(reason.code)) throw reason;
-      if (reason.code === "STALE_HANDLE") await mustHaveSource(this.options.source, this.#from);
+      if (this.#failure !== null || !(reason instanceof CfsError)) throw reason;
+      const isUnfetched = from !== null && hasOrigin(from) && (reason.code === "IO" || reason.code === "STALE_HANDLE");
+      if (!isUnfetched && !entryErrors.has(reason.code)) throw reason;
+      if (isUnfetched || reason.code === "STALE_HANDLE") await mustHaveSource(this.options.source, this.#from);
+      if (isUnfetched) this.unfetchedCount++;
       if (reason.code === "QUOTA" && ++this.quotaRefusalCount > this.quotaRefusalsMax) throw reason;
       this.report(path, reason);
     }

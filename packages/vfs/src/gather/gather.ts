@@ -6,7 +6,7 @@
  */
 import { CfsError, isReservedName, isServiceFolderName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isOwnXattr, isSealed, shardOf } from "@cfs/namespace";
+import { hasOrigin, isOwnXattr, isSealed, shardOf } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { resolvePath, shownPath } from "../applier/tree-paths.ts";
 import { pagesOf } from "../applier/tree-source.ts";
@@ -53,6 +53,8 @@ async function* straysBelow({ remote, shardCount }: Parts, walk: Walk, request: 
   const linked = new Map<string, Found>();
   let waitingCount = 0;
   async function* visit(directory: Inode, above: Path, names: readonly Name[]): AsyncGenerator<Found> {
+    // Dedupe skips its files, and a walk would list the whole bucket.
+    if (hasOrigin(directory)) return;
     const { dedupeHome: home, border } = (await remote.fetchPlace(directory.ino, 0, 0))?.place ?? {};
     const spared = whySpared(request, names);
     const isStray = (ino: InodeNumber): boolean => shardOf(ino, shardCount) !== shardOf(home ?? ino, shardCount);

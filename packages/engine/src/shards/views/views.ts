@@ -5,10 +5,11 @@
  * Nodes of older releases answer none of these calls, so callers first see that a cut is kept.
  */
 import { hash } from "node:crypto";
-import { rootInode } from "@cfs/core";
+import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { accessAclName, listDirectoryAt, live, rulesWithViewFacts, shardOf } from "@cfs/namespace";
+import { accessAclName, hasOrigin, listDirectoryAt, live, nameError, rulesWithViewFacts, shardOf } from "@cfs/namespace";
 import type { DirectoryPage, Dirent, Inode, KvState, ReadableState, Snapshot } from "@cfs/namespace";
+import type { LookAtOrigin } from "@cfs/session/server";
 import type { Shards } from "../shards.ts";
 import type { CallsOf } from "../team.ts";
 
@@ -18,6 +19,7 @@ interface ViewCalls {
   viewText(cut: number, ino: InodeNumber, name: string): string | null;
   viewDirent(cut: number, parent: InodeNumber, name: Name): Dirent | null;
   viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
+  readonly viewLook: LookAtOrigin;
   /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
   viewParents(cuts: readonly number[], directory: InodeNumber): (InodeNumber | 0)[];
   viewSteps(cuts: readonly number[], directory: InodeNumber, name: Name): (Step | null)[];
@@ -48,12 +50,16 @@ function stepOf(view: ReadableState, directory: InodeNumber, name: Name): Step |
 
 /** Damage can close a circle of directories. */
 const depthMax = 100_000;
+/** Each can take two seconds, and a person waits. */
+const looksMax = 10;
+
+const withoutOrigins: LookAtOrigin = () => Promise.reject(new CfsError("IO", "this server reads no buckets"));
 
 export class Views {
   readonly #shards: Shards;
   readonly #callsOf: CallsOf<ViewCalls>;
 
-  constructor(shards: Shards) {
+  constructor(shards: Shards, looker: () => LookAtOrigin | undefined = () => undefined) {
     const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
     this.#shards = shards;
     this.#callsOf = shards.offer<ViewCalls>({
@@ -69,6 +75,7 @@ export class Views {
       },
       viewDirent: (cut, parent, name) => stateOf(parent).at(cut).dirent(parent, name),
       viewList: (cut, parent, cookie, limit) => listDirectoryAt(stateOf(parent), cut, parent, cookie, limit),
+      viewLook: (ino, name) => (looker() ?? withoutOrigins)(ino, name),
       viewParents: (cuts, directory) => {
         const state = stateOf(directory);
         const kept = new Set(state.versions.cuts.kept);
@@ -112,6 +119,23 @@ export class Views {
 
   list(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage> {
     return this.#callsOf.ofInode(parent).viewList(cut, parent, cookie, limit);
+  }
+
+  /**
+   * Has an origin fetch the names of a live path, and all names of a directory at its end. The
+   * other calls see only what programs have used. The caller must hold no lease.
+   */
+  async lookAlong(names: readonly Name[]): Promise<void> {
+    let ino = rootInode;
+    for (const name of [...names, null]) {
+      const inode = await this.inode(live, ino);
+      if (inode === null || (name !== null && nameError(name) !== null)) return;
+      for (let count = 1; hasOrigin(inode) && (await this.#callsOf.ofInode(ino).viewLook(ino, name)) === null; count++)
+        if (count === looksMax) throw new CfsError("BUSY", "the bucket is still being listed", { details: { next: "try again" } });
+      const dirent = name === null ? null : await this.dirent(live, ino, name);
+      if (dirent?.kind !== "directory") return;
+      ({ ino } = dirent);
+    }
   }
 
   /** For each cut; null where the name is no directory, or the cut is gone. */
