@@ -19,6 +19,7 @@ export type { DraftKind } from "./drafts.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { unless } from "./unless.ts";
+export { gatewayHostId } from "./gateway-host-id.ts";
 export { hasEnded } from "./process-end.ts";
 export { isInside, listCfsMounts, listMounts, mountAt, mustBeOutsideCfs, placeOf, splitSource, unescapeOctal } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";

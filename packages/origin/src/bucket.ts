@@ -69,6 +69,8 @@ export class OriginBucket {
   #store: Promise<S3Store> | null = null;
   /** Of the last request. */
   problem: CfsError | null = null;
+  /** The header `x-amz-id-2` of the last listing. */
+  hostId: string | undefined;
 
   /** `isImpatient`: a request fails with its first error. */
   constructor(clock: Clock, access: BucketAccess, counts: RequestCounts, { isImpatient = false }: { readonly isImpatient?: boolean } = {}) {
@@ -100,6 +102,7 @@ export class OriginBucket {
   #list(query: { Prefix: string; Delimiter?: string; MaxKeys: number; ContinuationToken: string | undefined }): Promise<KeyPage> {
     return this.#send("listCount", async (client, Bucket) => {
       const page = await client.listObjectsV2({ Bucket, ...query, EncodingType: "url" });
+      this.hostId = page.$metadata.extendedRequestId;
       const token = page.IsTruncated === true ? page.NextContinuationToken : null;
       // A web server answers with a page that parses as an empty listing.
       if (page.IsTruncated === undefined && page.Name === undefined) throw new Error("its answer is no listing of S3");

@@ -71,7 +71,7 @@ export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): No
     originProbe: async (access) => {
       const bucket = new OriginBucket(clock, access, newCounts(), { isImpatient: true });
       try {
-        await probe(bucket);
+        await probe(bucket, node.parts.clusterId);
         return null;
       } catch (reason) {
         if (isDefect(reason)) throw reason;

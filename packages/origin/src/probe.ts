@@ -1,5 +1,5 @@
 /** Shows that a server can use a bucket as an origin, with one listing and one byte of an object. */
-import { CfsError, shownName, shownText } from "@cfs/core";
+import { CfsError, gatewayHostId, shownName, shownText } from "@cfs/core";
 import type { OriginBucket } from "./bucket.ts";
 import { isUsableName, isUsableObject } from "./keys.ts";
 import { partsOfUrl } from "./settings.ts";
@@ -7,10 +7,15 @@ import { partsOfUrl } from "./settings.ts";
 /** Some of the first keys may be empty, or stand for folders. */
 const sampleKeys = 100;
 
-export async function probe(bucket: OriginBucket): Promise<void> {
+export async function probe(bucket: OriginBucket, clusterId: string): Promise<void> {
   const { url } = bucket.access;
   const { prefix } = partsOfUrl(url);
   const objects = await bucket.firstKeys(prefix, sampleKeys);
+  // A listing could wait for itself, and would show its own directory again and again.
+  if (bucket.hostId === gatewayHostId(clusterId))
+    throw new CfsError("INVALID", `${shownText(url)} is served by an S3 gateway of this very cluster`, {
+      details: { next: "its objects are files here already; use their directory, or a link to it" },
+    });
   if (objects.length === 0 && prefix !== "")
     throw new CfsError("NOT_FOUND", `no key begins with ${shownText(url)}/`, {
       details: { next: "check the prefix, which must name a folder; or put a first object there" },

@@ -146,6 +146,7 @@ const messageByCode: Readonly<Partial<Record<ErrorCode, string>>> = {
     "Access Denied. The permissions of the files do not allow this to the user of the access key. Use another key, or change their owner or mode on a mount.",
   NOT_PERMITTED:
     "Access Denied. The file or its directory is locked, or belongs to another user. Check its retention and its owner on a mount.",
+  READ_ONLY: "Access Denied. This place is read-only: it shows another bucket, or the cluster is being restored.",
   QUOTA: "A quota is reached. Delete objects, versions or unfinished uploads, or raise it; `cfs admin quota list` shows the quotas.",
   NO_SPACE: "The cluster has no space for this. Delete data or add drives; `cfs admin status` shows the space.",
   TIMED_OUT: noAnswer,

@@ -31,6 +31,8 @@ export interface Answer {
 export interface S3ServerParts extends DispatcherParts {
   readonly random: Random;
   readonly logger: Logger;
+  /** Each response has it as `x-amz-id-2`. */
+  readonly hostId?: string;
   readonly onAnswer?: (answer: Answer) => void;
 }
 
@@ -166,12 +168,13 @@ export class S3Server {
   }
 
   async #serve(connection: Connection, incoming: IncomingMessage, outgoing: ServerResponse, expectsContinue: boolean): Promise<void> {
-    const { clock, onAnswer } = this.#parts;
+    const { clock, hostId, onAnswer } = this.#parts;
     const beginMs = clock.monotonicMs();
     const exchange = new Exchange({ clock, connection, memory: this.#memory }, incoming, outgoing, expectsContinue);
     const id = `${this.#idPrefix}${(this.#requestCount++).toString(16).padStart(8, "0")}`.toUpperCase();
     const facts: RequestFacts = { id, operation: null, accessKey: null, resource: "" };
     exchange.responseHeaders["x-amz-request-id"] = id;
+    if (hostId !== undefined) exchange.responseHeaders["x-amz-id-2"] = hostId;
     let error: S3Error | null = null;
     try {
       const response = await this.#dispatcher.dispatch(exchange, facts);

@@ -6,7 +6,7 @@
  */
 import { inParallel, unless } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { mayExecute, mayRead, sortKeyOf } from "@cfs/namespace";
+import { hasOrigin, mayExecute, mayRead, sortKeyOf } from "@cfs/namespace";
 import { attributesOf } from "../kernel/attributes.ts";
 import type { FetchedSortedEntry, Remote, SortedQuery } from "../ports/remote.ts";
 import type { Attributes, Caller, Vfs } from "../ports/vfs.ts";
@@ -19,7 +19,7 @@ export interface SortedEntry {
   /** They count no lookup. */
   readonly attributes: Attributes;
   readonly xattr: Uint8Array | null;
-  /** It is a directory with an entry that is no directory. False says nothing. */
+  /** It is a directory with an entry that is no directory, or with an origin. False says nothing. */
   readonly holdsFiles: boolean;
 }
 
@@ -77,7 +77,7 @@ export function sortedListing(vfs: Reader, remote: Pick<Remote, "fetchSorted">, 
         entries: entries.flatMap((entry) => {
           const { name, kind, inode, xattr } = entry;
           if (inode === null) return late.get(entry) ?? [];
-          const holdsFiles = kind === "directory" && inode.entryCount > inode.nlink - 2;
+          const holdsFiles = kind === "directory" && (inode.entryCount > inode.nlink - 2 || hasOrigin(inode));
           return { name, sortKey: sortKeyOf(name, kind), attributes: attributesOf(inode), xattr, holdsFiles };
         }),
         next: isEnd || last === undefined ? null : `${sortKeyOf(last.name, last.kind)}\x01`,
