@@ -87,7 +87,8 @@ export class VfsTree implements FileTree {
       await this.#vfs.access(inoOf(id), mask, caller);
       return true;
     } catch (reason) {
-      if (statusOf(reason) === "ACCES") return false;
+      // Clients ask for all rights at once, also in an origin.
+      if (statusOf(reason) === "ACCES" || statusOf(reason) === "ROFS") return false;
       throw reason;
     }
   }
