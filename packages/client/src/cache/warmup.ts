@@ -1,13 +1,15 @@
 /**
  * One run of `cfs warmup --local`. It walks the tree twice: to count, and then to fill the cache.
+ * Between the two, the servers fetch the files of origins, because only stored blocks have names.
  *
  * Invariant: it opens each file as its caller. A tree that cannot fit evicts and unpins nothing.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, formatBytes } from "@cfs/core";
+import { CfsError, formatBytes, inParallel, namedBlockBytes } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ApplyResult, Attributes, BrowsingVfs, Caller, Vfs } from "@cfs/vfs";
 import type { BlockCache } from "./block-cache.ts";
+import { blockCountOf } from "./file-blocks.ts";
 import { FileWalk, visitsMax } from "./file-walk.ts";
 
 export interface WarmupCall {
@@ -46,6 +48,9 @@ const linkedMax = 1 << 20;
 const progressMs = 100;
 const retryMs = 500;
 const retriesOfFileMax = 20;
+const fetchesAtOnce = 4;
+const unsettledText = "it is being written, or the servers have not packed it yet; repeat the command later";
+const unkeptText = "the servers have not kept its bytes from the bucket; see: cfs admin origin status";
 
 export class Warmup {
   readonly #parts: WarmupParts;
@@ -71,7 +76,7 @@ export class Warmup {
     const { caller, progress } = this.#call;
     // Only what the servers have can be cached.
     await vfs.whenDurable();
-    const { totalBytes, dataBytes } = await this.#count(path);
+    const { totalBytes, dataBytes, hasOrigin } = await this.#count(path);
     this.#mustFit(dataBytes);
     // The pin must not keep what the path no longer has.
     if (this.#pin !== undefined) await cache.store.unpin(this.#pin);
@@ -81,6 +86,8 @@ export class Warmup {
       const below = Buffer.from(names.slice(path.length).join("/"), "latin1").toString();
       if (this.#counts.problemCount++ < problemsMax) problems.push({ path: below, code, message: text });
     };
+    // The next walk meets the same problems.
+    if (hasOrigin) await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#fetch(file), onProblem: () => undefined }).run(path);
     await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#visit(file), onProblem }).run(path);
     this.#signal.throwIfAborted();
     return { ...this.#counts, problems };
@@ -98,11 +105,12 @@ export class Warmup {
     throw new CfsError("NO_SPACE", `the files have ${formatBytes(dataBytes)}, and the cache ${limit}`, { details: { next } });
   }
 
-  async #count(path: readonly Name[]): Promise<{ readonly totalBytes: number; readonly dataBytes: number }> {
+  async #count(path: readonly Name[]): Promise<{ readonly totalBytes: number; readonly dataBytes: number; readonly hasOrigin: boolean }> {
     const { caller, signal, progress } = this.#call;
-    const sums = { doneCount: 0, totalBytes: 0, dataBytes: 0 };
+    const sums = { doneCount: 0, totalBytes: 0, dataBytes: 0, hasOrigin: false };
     const linked = new Set<InodeNumber | bigint>();
-    const visit = ({ ino, shownIno, nlink, sizeBytes, allocatedBytes }: Attributes): void => {
+    const visit = ({ ino, shownIno, nlink, sizeBytes, allocatedBytes, hasOrigin }: Attributes): void => {
+      sums.hasOrigin ||= hasOrigin === true;
       sums.doneCount++;
       sums.totalBytes += sizeBytes;
       if (sizeBytes > tinyBytesMax && !linked.has(shownIno ?? ino)) sums.dataBytes += Math.min(sizeBytes, allocatedBytes);
@@ -115,13 +123,30 @@ export class Warmup {
     return sums;
   }
 
+  /** One byte makes a server fetch its whole block. */
+  async #fetch({ ino, hasOrigin }: Attributes): Promise<void> {
+    if (hasOrigin !== true) return;
+    const { browsing } = this.#parts;
+    const { handle } = await browsing.open(ino, 0, this.#call.caller);
+    try {
+      const file = await browsing.storedFile(handle);
+      if (file === null) return;
+      await inParallel(Array.from({ length: blockCountOf(file) }).keys(), fetchesAtOnce, async (index) => {
+        this.#signal.throwIfAborted();
+        (await file.fetch(index * namedBlockBytes, 1)).release();
+      });
+    } finally {
+      await browsing.release(handle);
+    }
+  }
+
   async #visit(attributes: Attributes): Promise<void> {
     const { browsing } = this.#parts;
     const { handle } = await browsing.open(attributes.ino, 0, this.#call.caller);
     try {
       for (let retryCount = 0; !(await this.#warm(handle, attributes)); retryCount++) {
         if (retryCount === retriesOfFileMax || this.#retriesLeft-- <= 0)
-          throw new CfsError("AGAIN", "it is being written, or the servers have not packed it yet; repeat the command later");
+          throw new CfsError("AGAIN", attributes.hasOrigin === true ? unkeptText : unsettledText);
         await delay(retryMs);
         this.#signal.throwIfAborted();
       }

@@ -6,7 +6,7 @@
  * `strict` at every read; `noatime` never.
  */
 import type { InodeNumber } from "@cfs/core";
-import { capabilityName, inodeFlag, isUnlisted, modeWithoutSetId, setGid, setUid, shownAllocatedBytes } from "@cfs/namespace";
+import { capabilityName, hasOrigin, inodeFlag, isUnlisted, modeWithoutSetId, setGid, setUid, shownAllocatedBytes } from "@cfs/namespace";
 import type { Inode, Moment, SetAttributes } from "@cfs/namespace";
 import { quickError } from "../ports/quick-error.ts";
 import type { AttributeChange, Attributes, Caller, Time } from "../ports/vfs.ts";
@@ -24,7 +24,7 @@ export function hasPrivileges({ kind, mode, xattrNames }: Inode): boolean {
 }
 
 export function attributesOf(inode: Inode): Attributes {
-  return {
+  const attributes: Attributes = {
     ino: inode.ino,
     generation: inode.generation,
     kind: inode.kind,
@@ -42,6 +42,7 @@ export function attributesOf(inode: Inode): Attributes {
     ctime: { sec: inode.ctimeSec, nsec: inode.ctimeNsec },
     birth: { sec: inode.birthSec, nsec: inode.birthNsec },
   };
+  return hasOrigin(inode) ? { ...attributes, hasOrigin: true } : attributes;
 }
 
 function resolveTime(time: Time | "now" | undefined, now: Moment): Moment | null {

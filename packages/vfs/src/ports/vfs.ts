@@ -53,6 +53,8 @@ export interface Attributes {
   readonly mtime: Time;
   readonly ctime: Time;
   readonly birth: Time;
+  /** It shows a part of a bucket. */
+  readonly hasOrigin?: true;
 }
 
 /** How long the kernel may keep what it was told, as the lease on it allows. Milliseconds; 0 means ask again each time. */
