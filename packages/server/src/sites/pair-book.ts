@@ -3,7 +3,7 @@ import { CfsError, isReservedName, rootInode, Serial, serviceFolderOn, shownText
 import type { InodeNumber, Name } from "@cfs/core";
 import { isTopAt, shownName, successorOf, ViewTree } from "@cfs/engine";
 import type { Ports } from "@cfs/engine";
-import { isCached, live, sitesMax } from "@cfs/namespace";
+import { hasOrigin, isCached, live, sitesMax } from "@cfs/namespace";
 import { shownId } from "@cfs/sites/protocol";
 import type { Pair } from "@cfs/sites/protocol";
 import { nameOf } from "../admin/snapshot-calls.ts";
@@ -72,8 +72,12 @@ export class PairBook {
     }
   }
 
-  async mustNotBeCache(directory: InodeNumber, path: string): Promise<void> {
+  async mustBeShareable(directory: InodeNumber, path: string): Promise<void> {
     const inode = await this.engine.views.inode(live, directory);
+    if (inode !== null && hasOrigin(inode))
+      throw new CfsError("INVALID", `${shownName(path)} cannot be shared, because it shows a bucket`, {
+        details: { next: "add the same origin on the other site" },
+      });
     if (inode === null || !isCached(inode)) return;
     throw new CfsError("INVALID", `${shownName(path)} cannot be shared, because the files of a cache are in no snapshot`, {
       details: { next: "name a directory outside the cache" },
@@ -93,7 +97,7 @@ export class PairBook {
     const root = await successorOf(this.engine.views, { root: pair.root, path });
     if (root === null) return null;
     await this.mustHaveRoomFor(path, pair);
-    await this.mustNotBeCache(root, path);
+    await this.mustBeShareable(root, path);
     return root;
   }
 

@@ -53,7 +53,7 @@ function mustBeOneToOne(pairs: readonly SiteIdPair[], what: string): void {
 async function token({ sites, pairs }: SiteCallsParts, request: SiteTokenRequest): ReturnType<SiteCalls["siteToken"]> {
   mustBeSound(request);
   const { root, path } = await pairs.engine.snapshots.directoryNow(request.path);
-  await pairs.mustNotBeCache(root, path);
+  await pairs.mustBeShareable(root, path);
   return sites.use(async (calls) => {
     const unused = pairs.all.find((pair) => pair.root === root && pair.invitation !== null);
     await pairs.mustHaveRoomFor(path, unused);
@@ -77,7 +77,7 @@ async function add({ sites, pairs }: SiteCallsParts, request: SiteAddRequest): P
   const newName = found === null ? Buffer.from(basename(request.path)).toString("latin1") : null;
   const path = newName === null ? place.path : `${place.path.replace(/\/$/, "")}/${newName}`;
   await pairs.mustHaveRoomFor(path);
-  await pairs.mustNotBeCache(place.root, path);
+  await pairs.mustBeShareable(place.root, path);
   if (found !== null && !request.isMerged && (await views.list(live, found.root, 0, 1)).entries.length > 0) {
     const next = "name an empty or a new directory, or add --merge: files that differ become conflicts then";
     throw new CfsError("NOT_EMPTY", `${shownName(path)} is not empty; nothing was changed`, { details: { next } });

@@ -5,7 +5,7 @@
  * or a name that the change uses. Check and change are one step under the lease to write.
  */
 import type { InodeNumber } from "@cfs/core";
-import { cloneBytesMax, isCached } from "@cfs/namespace";
+import { cloneBytesMax, hasOrigin, isCached } from "@cfs/namespace";
 import type { FileSpan, Inode } from "@cfs/namespace";
 import type { AttributeChange, Caller, ChangeTerms, LiveTree, Time } from "@cfs/vfs";
 import { partsOf } from "./contents.ts";
@@ -46,7 +46,8 @@ export class Edit {
     const node = { kind, rdev, target: target && new Uint8Array(target), mode: kind === "directory" ? 0o700 : 0o600, umask: 0 };
     const make = (): Promise<Inode> => tree.make(at, beside === undefined ? node : { ...node, beside }, superuser);
     // No snapshot would show the inode in a cache, so it would count as removed.
-    const holds: Holds = (state) => names(at, undefined)(state) && !isCached(state.inode(at.parent) as Inode);
+    const isOpen = (directory: Inode): boolean => !isCached(directory) && !hasOrigin(directory);
+    const holds: Holds = (state) => names(at, undefined)(state) && isOpen(state.inode(at.parent) as Inode);
     return new Edit(tree, await tree.under({ time, holds }, make), time);
   }
 

@@ -4,7 +4,7 @@
  */
 import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { accountName, limitInForce, measures, noAmount } from "@cfs/namespace";
+import { accountName, isUnlisted, limitInForce, measures, noAmount, shownAllocatedBytes } from "@cfs/namespace";
 import type { Amount, Inode, QuotaReport } from "@cfs/namespace";
 import { pagesOf } from "@cfs/vfs";
 import type { TreeSource } from "@cfs/vfs";
@@ -59,9 +59,9 @@ export function freedBy(victim: Inode | undefined): Amount {
 }
 
 async function amountOf(tree: TreeSource, inode: Inode): Promise<Amount> {
-  let bytes = inode.allocatedBytes;
+  let bytes = shownAllocatedBytes(inode);
   let inodes = 1;
-  for await (const entries of inode.kind === "directory" ? pagesOf(tree, inode, false) : []) {
+  for await (const entries of inode.kind === "directory" && !isUnlisted(inode) ? pagesOf(tree, inode, false) : []) {
     for (const entry of entries) {
       const below = await amountOf(tree, entry.inode);
       bytes += below.bytes;

@@ -5,7 +5,7 @@
  * it, and is listed as a conflict.
  */
 import type { Name } from "@cfs/core";
-import { isCached, isSealed } from "@cfs/namespace";
+import { hasOrigin, isCached, isSealed } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { pagesOf } from "@cfs/vfs";
 import type { Place } from "./item-format.ts";
@@ -77,8 +77,8 @@ async function tryToRemove(merge: Merge, removal: Removal): Promise<Fate> {
 async function removeDirectory(merge: Merge, { place, inode, mayList }: Removal): Promise<Fate> {
   const { store, tree, now, site } = merge;
   if (await store.knows(inode.ino, fact.kept)) return merge.refused.get(inode.ino) ? "failed" : "declined";
-  // The other site has never seen the files of a cache.
-  if (isCached(inode) || isSealed(inode)) await merge.mustBeRemovable(inode, place);
+  // The other site has never seen the files of a cache or an origin.
+  if (isCached(inode) || hasOrigin(inode) || isSealed(inode)) await merge.mustBeRemovable(inode, place);
   const fates = new Set<Fate>();
   let hasDraft = false;
   for await (const entries of pagesOf(tree, inode, false)) {

@@ -6,7 +6,7 @@
  */
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isImmutable, isSealed } from "@cfs/namespace";
+import { hasOrigin, isCached, isImmutable, isSealed } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { Edit } from "./edit.ts";
 import { acrossBorders, enteredQuotas, freedBy, mustFitQuotas } from "./free-space.ts";
@@ -74,6 +74,8 @@ export class PutMerge {
   async #isOpen(to: Place | null): Promise<boolean> {
     const directory = to && (await this.#merge.now.directory(to.parent));
     if (directory !== null && isCached(directory)) throw cacheRefusal();
+    if (directory !== null && hasOrigin(directory))
+      throw new Refusal("NOT_SUPPORTED", "its directory shows a bucket on this site, and so takes no files of the other one");
     return directory !== null;
   }
 

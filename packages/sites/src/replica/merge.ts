@@ -8,7 +8,7 @@
 import { hash } from "node:crypto";
 import { draftName, msOf, RecentMap } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isKeptTop, isSealed, live, nameCookie } from "@cfs/namespace";
+import { hasOrigin, isKeptTop, isSealed, live, nameCookie } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { markedTime, markOf } from "@cfs/vfs";
 import type { LiveTree, Time } from "@cfs/vfs";
@@ -118,6 +118,7 @@ export class Merge {
     if (isSealed(inode)) throw sealedRefusal();
     if (isSealed(await this.tree.existing(at.parent)))
       throw new Refusal("NOT_PERMITTED", "its directory is immutable or append-only on this site");
+    if (hasOrigin(inode)) throw new Refusal("BUSY", "it shows a bucket on this site, so it stays in its place");
     if (isKeptTop(inode)) throw new Refusal("BUSY", "it is a cache or has a retention default on this site, so it stays in its place");
   }
 

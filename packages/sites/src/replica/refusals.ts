@@ -33,7 +33,7 @@ const sealedText = "it is immutable, append-only or locked on this site";
 const causes: Partial<Record<ErrorCode, string>> = {
   NOT_PERMITTED: `${sealedText}, or its directory is`,
   BUSY: "it is a cache or has a retention default on this site, so it stays in its place",
-  CROSS_DEVICE: "it would cross the border of a cache on this site",
+  CROSS_DEVICE: "it would cross the border of a cache or an origin on this site",
   TOO_MANY_LINKS: "it has too many links on this site",
   NOT_EMPTY: "programs keep adding files to it on this site",
 };

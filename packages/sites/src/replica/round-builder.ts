@@ -7,6 +7,7 @@
  */
 import { RecentMap, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { hasOrigin } from "@cfs/namespace";
 import type { ChangedRecord, HistoryPage, HistoryPosition, Inode } from "@cfs/namespace";
 import { markedTime } from "@cfs/vfs";
 import { hasNote } from "./conflict-folder.ts";
@@ -157,7 +158,7 @@ export class RoundBuilder {
     const { store, conflicts } = this.#site;
     if (record.kind === "name") {
       if (record.parent === conflicts.ino) return () => this.#conflict(record.name);
-      await this.#newer.child(record);
+      if ((await this.#newer.child(record)) === null && (await this.#isOfBucket(record))) return null;
       return () => this.#name(record, { former: record.older?.ino ?? null });
     }
     // One without a partner is outside, comes with a new name, or stands in for a put.
@@ -170,6 +171,14 @@ export class RoundBuilder {
       if (isVouched) await store.vouchFor(inode);
       await this.#put(place, inode, { former });
     };
+  }
+
+  /** For a name that the new snapshot lacks. Its drop would hit a file of the other site. */
+  async #isOfBucket(place: Place): Promise<boolean> {
+    const directory = await this.#newer.directory(place.parent);
+    if (directory === null) return false;
+    const before = (await this.#older?.directory(place.parent)) ?? directory;
+    return hasOrigin(before) || (hasOrigin(directory) && (await this.#older?.child(place)) === null);
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 import { inParallel, msOf, RecentMap, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber } from "@cfs/core";
-import { isCached, isImmutable, isSealed } from "@cfs/namespace";
+import { hasOrigin, isCached, isImmutable, isSealed } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
 import { nullOn, smallBytesMax } from "./contents.ts";
 import { Edit } from "./edit.ts";
@@ -136,9 +136,9 @@ export class RoundMerge {
     if (inode !== null && (this.#merge.hasMade(inode) || (await store.knows(inode.ino, fact.taken)))) return false;
     // Each round brings a refused file again, so it must cost no bytes.
     const directory = await now.directory(place?.parent ?? null);
-    if (inode === null ? directory !== null && (isCached(directory) || isImmutable(directory)) : isSealed(inode)) return false;
+    if (inode === null ? directory !== null && (isCached(directory) || hasOrigin(directory) || isImmutable(directory)) : isSealed(inode)) return false;
     if (item.content === "spans" || item.node.sizeBytes <= smallBytesMax) return true;
-    if (this.#isResumed && directory !== null) {
+    if (this.#isResumed && directory !== null && !hasOrigin(directory)) {
       const { parent, name } = this.#merge.draftOf(directory.ino, item.ino);
       if ((await this.#merge.tree.child(parent, name)) !== null) return false;
     }
@@ -223,7 +223,7 @@ export class RoundMerge {
     const { store, now } = this.#merge;
     if (put.node.kind === "directory") return;
     const directory = await now.directory(await store.oursFor(put.parent));
-    for (const parent of directory === null ? [store.folder] : [store.folder, directory.ino])
+    for (const parent of directory === null || hasOrigin(directory) ? [store.folder] : [store.folder, directory.ino])
       await againOnRace(() => store.scrap.discard(draftIn(parent))).catch(nullOn(...races, "NOT_PERMITTED"));
   }
 

@@ -1,7 +1,10 @@
-/** The shared directory at a cut, or live: what is inside it, and under which name. */
+/**
+ * The shared directory at a cut, or live: what is inside it, and under which name. The top of an
+ * origin is inside, and counts as empty.
+ */
 import { discardsInode, inParallel, RecentMap, rootInode, siteFolders } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { live } from "@cfs/namespace";
+import { hasOrigin, isFromBucket, live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { pagesOf, viewSource } from "@cfs/vfs";
 import type { TreeEntry, TreeSource } from "@cfs/vfs";
@@ -60,7 +63,7 @@ export class SharedTree {
   /** One that has a name, inside or not. */
   async inode(ino: InodeNumber | null): Promise<Inode | null> {
     const inode = ino === null ? null : await this.#kept(this.#inodes, ino, async () => this.source.inode(ino));
-    return inode?.nlink === 0 ? null : inode;
+    return inode === null || inode.nlink === 0 || isFromBucket(inode) ? null : inode;
   }
 
   /** Null unless it is a directory inside. A discarded one is not, also if the root is shared. */
@@ -85,8 +88,9 @@ export class SharedTree {
 
   /** Null also if the place is not inside. */
   async child(place: Place | null): Promise<Inode | null> {
-    if (place === null || this.isHidden(place) || ((await this.directory(place.parent))?.entryCount ?? 0) === 0) return null;
-    return this.#named(place);
+    if (place === null || this.isHidden(place)) return null;
+    const directory = await this.directory(place.parent);
+    return directory === null || directory.entryCount === 0 || hasOrigin(directory) ? null : this.#named(place);
   }
 
   #named({ parent, name }: Place): Promise<Inode | null> {
@@ -102,7 +106,7 @@ export class SharedTree {
       8,
       async ([parent, { length }]) => {
         const directory = length < 4 ? null : await this.directory(parent);
-        if (directory === null || directory.entryCount > 2 * length) return;
+        if (directory === null || directory.entryCount > 2 * length || hasOrigin(directory)) return;
         for await (const entries of pagesOf(this.source, directory, withInline))
           for (const { name, cookie, inode } of entries) found.push({ parent: directory.ino, name, cookie, inode });
       },
@@ -125,6 +129,7 @@ export class SharedTree {
   }
 
   async *pages(directory: Inode): AsyncGenerator<readonly TreeEntry[], void> {
+    if (hasOrigin(directory)) return;
     const isInside = this.cut !== live && (await this.directory(directory.ino)) !== null;
     for await (const page of pagesOf(this.source, directory, false)) {
       const entries = page.filter(({ name }) => !this.isHidden({ parent: directory.ino, name }));

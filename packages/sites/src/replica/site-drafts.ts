@@ -5,6 +5,7 @@
  */
 import { isDraftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { hasOrigin } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { pagesOf } from "@cfs/vfs";
 import type { LiveTree } from "@cfs/vfs";
@@ -61,6 +62,7 @@ export class Scrap {
 
   /** For a round that is given up. A draft that an earlier release has locked stays. */
   async sweep(directory: Inode, turn: () => Promise<void>): Promise<void> {
+    if (hasOrigin(directory)) return;
     for await (const entries of pagesOf(this.#tree, directory, false)) {
       await turn();
       for (const { name, inode } of entries) {

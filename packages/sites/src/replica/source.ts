@@ -1,7 +1,7 @@
 /** Answers the other site from the snapshot of our last round, and only from the shared tree. */
 import { CfsError, inParallel, RecentMap, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { inlineBytesMax } from "@cfs/namespace";
+import { hasOrigin, inlineBytesMax } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { nullOn, smallBytesMax } from "./contents.ts";
 import { pageShape, weightOf } from "./item-format.ts";
@@ -109,6 +109,7 @@ export class Source {
     const { base } = this;
     const directory = await base.at(names);
     if (directory?.kind !== "directory") return noSuch("directory");
+    if (hasOrigin(directory)) return { entries: [], next: null };
     const page = await base.source.page(directory.ino, after, false);
     const entries: Listed[] = [];
     let [weight, last] = [0, after];
