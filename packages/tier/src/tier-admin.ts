@@ -1,6 +1,6 @@
 /** What operators ask of the tier: `cfs admin tier`, `cfs admin drill` and `cfs warmup`. */
 import type { TierSetRequest } from "@cfs/api";
-import { CfsError, formatBytes, inParallel, pause, rootInode } from "@cfs/core";
+import { CfsError, formatBytes, inParallel, pause, rootInode, shownText } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
 import type { TierOptions } from "./bucket/catalog.ts";
@@ -61,6 +61,7 @@ export class TierAdmin {
     if (isTakeBack === true) return takeBack(host, this.#lead, checkedKey(key).split("\n"));
     const next = { ...settings, options, endpoint: endpoint ?? settings.endpoint };
     if (next.endpoint !== settings.endpoint) {
+      this.#mustMeetNoOrigin(next);
       using moved = await openBucket(host.parts, next);
       await moved.greet();
       await mustOwn(moved, host.parts.clusterId);
@@ -75,8 +76,17 @@ export class TierAdmin {
     return host.change(next);
   }
 
+  #mustMeetNoOrigin(address: BucketAddress): void {
+    const other = this.#host.parts.originAt?.(address);
+    if (other === undefined) return;
+    throw new CfsError("INVALID", `${shownText(address.url)} overlaps ${shownText(other)}, which an origin shows`, {
+      details: { next: "the tier owns its prefix, so give it another one" },
+    });
+  }
+
   async #create(address: BucketAddress, key: string, options: TierOptions): Promise<void> {
     const host = this.#host;
+    this.#mustMeetNoOrigin(address);
     await inParallel(host.parts.engine.shards.team.nodes, 8, (node) =>
       host
         .callsOf(node)

@@ -39,6 +39,8 @@ export interface TierHostParts {
   readonly drivePath: () => string;
   /** For the head, so that a restore can name them. */
   readonly noticeTargets?: () => NonNullable<Head["noticeTargets"]>;
+  /** The URL of an origin that has keys in common with the address. */
+  readonly originAt?: (address: BucketAddress) => string | undefined;
   /** The simulator cannot wait for modules to load, and has a bucket of its own. */
   readonly code?: typeof tierCode;
   readonly clock: Clock;

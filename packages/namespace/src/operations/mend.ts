@@ -16,6 +16,7 @@ import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
 import { nameCame } from "../effects.ts";
 import { witnessLinks } from "../names/link-witness.ts";
 import { isOwnInode } from "../names/placement.ts";
+import { standInFor } from "../origins/lost-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { rulesWithLoans } from "../rules-version.ts";
 import { ownCountFrom } from "../state/number-ranges.ts";
@@ -239,9 +240,12 @@ function mendXattrs(state: State, { ino, names }: Item<"xattrs">): void {
     return;
   }
   const known = new Set(inode.xattrNames);
-  for (const name of names) {
-    if (state.xattr(ino, name) === null) known.delete(name);
-    else known.add(name);
+  const lost = names.filter((name) => state.xattr(ino, name) === null);
+  for (const name of names) known.add(name);
+  for (const name of lost) {
+    const standIn = inode.xattrNames.includes(name) ? standInFor(name) : null;
+    if (standIn === null) known.delete(name);
+    else state.setXattr(ino, name, standIn);
   }
   state.changeInode(inode);
   inode.xattrNames = [...known].sort();

@@ -18,7 +18,7 @@ const kindNames: Readonly<Record<string, string>> = {
   HYkrs: "snapshots",
   tuw: "the trash",
   q: "quotas",
-  xhQWf: "settings",
+  xhQWfo: "settings",
   y: "retention",
   KV: "members and the audit log",
 };

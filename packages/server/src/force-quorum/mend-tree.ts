@@ -47,7 +47,7 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       job.signal.throwIfAborted();
       job.progress.doneBytes += inode.allocatedBytes;
       const { missingBytes, missingRanges } = await data.gapsOf(tree, inode);
-      if (missingBytes > 0)
+      if (missingBytes > 0 && !tree.isInBucket(inode.ino))
         report({
           kind: "incomplete",
           path: shownPath(path),
@@ -64,8 +64,11 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       changed.clear();
     },
     lost: (path, reason, name) => {
-      report({ kind: "lost", path: shownPath(path), reason });
+      const isListedAgain = name !== undefined && tree.cut === live && tree.isInBucket(name.parent);
+      if (!isListedAgain) report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
+      if (isListedAgain)
+        applyOffline(tree.stateOf(name.parent), { type: "changeOrigin", change: { kind: "listed", directory: name.parent, skipped: null } });
       parts.used.note(name.ino);
       if (tree.cut === live) setName(name.parent, name.name, null);
     },

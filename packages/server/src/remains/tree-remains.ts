@@ -8,6 +8,7 @@
 import { CfsError, rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import {
+  hasOrigin,
   listDirectoryAt,
   listInodeNumbers,
   listVersionedKeys,
@@ -69,6 +70,12 @@ export class TreeRemains {
     const state = this.#states[shardOf(ino, this.#states.length)];
     if (state === undefined || (this.cut !== live && !state.versions.cuts.kept.includes(this.cut))) return null;
     return state.at(this.cut).inode(ino);
+  }
+
+  /** The live tree has it in an origin, so a bucket has all that it holds. */
+  isInBucket(ino: InodeNumber): boolean {
+    const inode = this.#states[shardOf(ino, this.#states.length)]?.inode(ino) ?? null;
+    return inode !== null && hasOrigin(inode);
   }
 
   #bitOf(ino: InodeNumber): readonly [page: Uint8Array, at: number, bit: number] {

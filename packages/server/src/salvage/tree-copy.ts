@@ -8,14 +8,14 @@
 import { createHash } from "node:crypto";
 import { lstatSync, rmSync } from "node:fs";
 import { errnoName, slicesOf } from "@cfs/core";
-import { encodeInode, live } from "@cfs/namespace";
+import { encodeInode, hasOrigin, isFromBucket, isOriginTop, isOwnXattr, live } from "@cfs/namespace";
 import type { FileKind, Inode } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Job } from "@cfs/tier/recovery";
 import { Gaps } from "../remains/finding.ts";
 import { unlessDamaged } from "../remains/past-damage.ts";
 import { shownPath } from "../remains/tree-remains.ts";
-import type { TreeRemains, TreeVisitor } from "../remains/tree-remains.ts";
+import type { BrokenName, TreeRemains, TreeVisitor } from "../remains/tree-remains.ts";
 import type { Source } from "./source.ts";
 import { aside, directoryMode, workFolder } from "./target.ts";
 import type { Target } from "./target.ts";
@@ -50,14 +50,19 @@ export class TreeCopy implements TreeVisitor {
     this.#tree = tree;
   }
 
-  lost(path: string, reason: string): void {
+  lost(path: string, reason: string, name?: BrokenName): void {
+    if (name !== undefined && this.#tree.cut === live && this.#tree.isInBucket(name.parent)) return;
     this.#parts.target.report({ kind: "lost", path: shownPath(path), reason });
   }
 
   async enter(inode: Inode, path: string): Promise<boolean> {
     const { target, job } = this.#parts;
     job.signal.throwIfAborted();
-    if (path === "") return true;
+    if (path === "" || this.#isLeftToBucket(inode)) return true;
+    if (isOriginTop(inode)) {
+      const copied = this.#tree.cut === live ? "nothing" : "only what was fetched whole, and has changed since";
+      target.report({ kind: "note", path: shownPath(path), reason: `it shows a bucket, which has its files; the copy has ${copied}` });
+    }
     // Snapshots, the trash and nameless files have their tops at this depth.
     if (path.startsWith(`/${aside}/`) && path.split("/", 5).length === 4) await target.makeParents(path.slice(1));
     if (await this.#keepEarlier(inode, path)) return true;
@@ -71,8 +76,15 @@ export class TreeCopy implements TreeVisitor {
     return inode.kind !== "file" && inode.kind !== "directory";
   }
 
-  leave(inode: Inode, path: string): Promise<void> {
-    return this.#setAttributes(inode, path.slice(1) || ".", path);
+  async leave(inode: Inode, path: string): Promise<void> {
+    if (!this.#isLeftToBucket(inode)) await this.#setAttributes(inode, path.slice(1) || ".", path);
+  }
+
+  /** A snapshot can have the only copy of an object that has been replaced. */
+  #isLeftToBucket(inode: Inode): boolean {
+    if (!isFromBucket(inode)) return false;
+    if (this.#tree.cut === live) return true;
+    return inode.kind === "file" && (inode.allocatedBytes < inode.sizeBytes || this.#tree.isInBucket(inode.ino));
   }
 
   /** Takes over what an earlier run has copied, and reads none of its data. */
@@ -173,6 +185,7 @@ export class TreeCopy implements TreeVisitor {
       }
     }
     if (this.#tree.cut === live && source.outdated.has(ino)) reasons.add("it lacks later changes, because the journal has a gap");
+    if (hasOrigin(inode) && foundBytes < sizeBytes) reasons.add("only the bucket of its origin may have the rest");
     if (reasons.size === 0) {
       whole.dataBytes += foundBytes;
       return true;
@@ -207,7 +220,8 @@ export class TreeCopy implements TreeVisitor {
     // A new owner clears capabilities, and the final mode may forbid attributes.
     batch.setAttributes(target.root, place, 0o700, owned);
     const names: string[] = [];
-    for (const name of inode.xattrNames) {
+    // No file system takes the marks of an origin.
+    for (const name of inode.xattrNames.filter((one) => !hasOrigin(inode) || !isOwnXattr(one))) {
       const found = await unlessDamaged(() => ({ value: view.xattr(inode.ino, name) }));
       if (found === null) target.report({ kind: "attributes", path: shownPath(path), reason: `the record of ${name} is damaged` });
       else batch.setXattr(target.root, place, Buffer.from(name).toString("latin1"), found.value);

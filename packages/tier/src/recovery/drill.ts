@@ -9,7 +9,7 @@ import { CfsError, formatBytes, inParallel } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
 import type { ReadPath } from "@cfs/engine";
 import { findPaths } from "@cfs/engine";
-import { checkState, decodeInode, expectedRecords, KvState, shardOf } from "@cfs/namespace";
+import { checkState, decodeInode, expectedRecords, hasOrigin, KvState, shardOf } from "@cfs/namespace";
 import type { BlobCopy, Inode, KeySpace, Segment } from "@cfs/namespace";
 import { MirroredKv } from "@cfs/storage";
 import { FetchCache } from "../data/fetch-cache.ts";
@@ -101,13 +101,13 @@ async function check(shards: readonly KeySpace[], job: Job, totalBytes: number):
   return (await checkState(shards, { signal: job.signal, onRead })).map(({ what, id, message }) => `${what} ${id}: ${message}`);
 }
 
-/** Each file with content has the same chance. */
+/** Each file with content has the same chance. Those of an origin do not need the tier. */
 async function drawSamples(shards: readonly KeySpace[], count: number, random: Random, job: Job): Promise<Sample[]> {
   const samples: Sample[] = [];
   let seenCount = 0;
   const offer = (inode: Inode): void => {
     job.progress.doneBytes += inode.allocatedBytes;
-    if (inode.kind !== "file" || inode.sizeBytes === 0) return;
+    if (inode.kind !== "file" || inode.sizeBytes === 0 || hasOrigin(inode)) return;
     const at = seenCount++ < count ? samples.length : Math.floor(random.next() * seenCount);
     if (at < count)
       samples[at] = {

@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { live, locate } from "@cfs/namespace";
+import { hasOrigin, live, locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { FileRange } from "@cfs/session/server";
@@ -94,12 +94,22 @@ export class ReadPath {
       } catch (reason) {
         const error = CfsError.from(reason);
         if (attempt >= attemptsMax || error.code === "NO_MEMORY") {
+          const fetched = error.code === "NO_MEMORY" ? null : this.#readAnew(ino, offsetBytes, pieces, cut);
+          if (fetched !== null) return fetched;
           throw new CfsError(error.code, `inode ${ino}, bytes ${offsetBytes} to ${offsetBytes + lengthBytes}: ${error.message}`, {
             cause: error,
           });
         }
       }
     }
+  }
+
+  /** What the drives have lost of an origin, its bucket still has. Null for any other file. */
+  #readAnew(ino: InodeNumber, offsetBytes: number, pieces: readonly Piece[], cut: number): Promise<FileRange> | null {
+    const origin = this.#parts.origin?.() ?? null;
+    const inode = origin && this.#parts.shards.ofInode(ino).state.at(cut).inode(ino);
+    if (origin === null || inode === null || !hasOrigin(inode)) return null;
+    return origin.read({ ino, offsetBytes, lengthBytes: pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0) }, cut);
   }
 
   /** The bucket can take long, so the stored bytes wait for it in plain memory. */
