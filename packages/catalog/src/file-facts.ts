@@ -4,7 +4,7 @@
  * Invariant: the work for one file is bounded. So `stored` and `tier` of a large file come from
  * samples that are spread over it.
  */
-import { accessAclName, fileKinds, regionBytes } from "@cfs/namespace";
+import { accessAclName, fileKinds, hasOrigin, regionBytes, shownAllocatedBytes } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { longAcl, tiers } from "./protocol.ts";
 import type { Facts } from "./protocol.ts";
@@ -35,6 +35,8 @@ function sampledExtents(state: Content, { ino, sizeBytes, allocatedBytes }: Inod
 
 /** `isPacked` false: some data is still in the journal, so it will soon take less space. */
 function placeOf(state: Content, inode: Inode): { storedBytes: number; tier: Tier; isPacked: boolean; work: number } {
+  // No event tells of a fill or an eviction, so the cached bytes would never be right.
+  if (hasOrigin(inode)) return { storedBytes: 0, tier: inode.sizeBytes === 0 ? null : "s3", isPacked: true, work: 0 };
   const { allocatedBytes } = inode;
   const extents = inode.hasExtents ? sampledExtents(state, inode) : [];
   const found = new Set<Tier>();
@@ -58,9 +60,9 @@ function placeOf(state: Content, inode: Inode): { storedBytes: number; tier: Tie
 /** Leaves out an inode without a name. Returns about how many records it has read. */
 export function addFacts({ numbers, acls }: Facts, state: Content, inode: Inode): number {
   if (inode.nlink === 0) return 0;
-  const { ino, kind, sizeBytes, allocatedBytes, uid, gid, mode, nlink } = inode;
+  const { ino, kind, sizeBytes, uid, gid, mode, nlink } = inode;
   const { storedBytes, tier, isPacked, work } = placeOf(state, inode);
-  numbers.push(ino, fileKinds.indexOf(kind), sizeBytes, allocatedBytes, storedBytes, uid, gid, mode, nlink);
+  numbers.push(ino, fileKinds.indexOf(kind), sizeBytes, shownAllocatedBytes(inode), storedBytes, uid, gid, mode, nlink);
   numbers.push(microseconds(inode.atimeSec, inode.atimeNsec), microseconds(inode.mtimeSec, inode.mtimeNsec));
   numbers.push(microseconds(inode.ctimeSec, inode.ctimeNsec), tiers.indexOf(tier), Number(isPacked));
   const acl = kind === "directory" && inode.xattrNames.includes(accessAclName) ? state.xattr(ino, accessAclName) : null;

@@ -6,6 +6,7 @@ import { isDraftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import { hasOrigin } from "../origins/origin-marks.ts";
 import type { KvState } from "../state/kv-state.ts";
 import type { Dirent, Inode } from "../state/records.ts";
 import { live } from "./snapshot-records.ts";
@@ -76,7 +77,8 @@ export async function isModified(state: KvState, ino: InodeNumber, cuts: CutPair
     const [one, other] = [before.xattr(ino, name), after.xattr(ino, name)];
     if (one?.length !== other?.length || one?.some((byte, at) => byte !== other?.[at]) === true) return true;
   }
-  return older.kind === "file" && wasWritten(state, ino, cuts);
+  // A file of an origin keeps its bytes, whatever is fetched or evicted.
+  return older.kind === "file" && !hasOrigin(older) && wasWritten(state, ino, cuts);
 }
 
 /** Each record comes once. Throws STALE_HANDLE if a cut is not kept any more. */

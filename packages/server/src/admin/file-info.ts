@@ -39,6 +39,7 @@ export function spareDrivesOf(copies: readonly number[]): number {
 }
 
 async function find({ views }: Ports<"views">, text: string): Promise<{ path: string; ino: InodeNumber; directory: InodeNumber }> {
+  await views.lookAlong(Buffer.from(text).toString("latin1").split("/").filter((part) => part !== "") as Name[]);
   const [, above = text, last = ""] = /^(.*\/)([^/]+)$/s.exec(text) ?? [];
   const name = Buffer.from(last).toString("latin1") as Name;
   const isPlain = !["", ".", ".."].includes(name) && name.length <= 255 && !name.includes("\0");
@@ -139,6 +140,8 @@ export async function fileInfo(parts: FileInfoParts, request: FileInfoRequest): 
   const [metadata, shard] = [metadataTolerance(parts), shardOf(ino, shards.count)];
   const { journalBytes, drivesBytes, bucketOnlyBytes, unreadableBytes, reservedBytes } = bytes;
   const usedBytes = inode.inlineBytes + journalBytes + drivesBytes + bucketOnlyBytes + unreadableBytes + reservedBytes;
+  const restBytes = Math.max(0, endBytes - beginBytes - usedBytes);
+  const unfetchedBytes = layout.hasOrigin === true ? restBytes : 0;
   return {
     path: shownName(path),
     type: inode.kind,
@@ -157,7 +160,8 @@ export async function fileInfo(parts: FileInfoParts, request: FileInfoRequest): 
     bytes: {
       ...bytes,
       inlineBytes: inode.inlineBytes,
-      holeBytes: Math.max(0, endBytes - beginBytes - usedBytes),
+      bucketOnlyBytes: bucketOnlyBytes + unfetchedBytes,
+      holeBytes: restBytes - unfetchedBytes,
       snapshotBytes: snapshotBytes ?? 0,
     },
     ...placesOf(parts, layout, readable),

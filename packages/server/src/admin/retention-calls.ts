@@ -5,7 +5,7 @@ import { CfsError, isDraftPath, shownMoment } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { LockStep, Ports } from "@cfs/engine";
-import { isCached, live, nameBytesMax, noLock } from "@cfs/namespace";
+import { hasOrigin, isCached, live, nameBytesMax, noLock } from "@cfs/namespace";
 import type { RetentionDefault, RetentionLock, Snapshot } from "@cfs/namespace";
 import type { Policies } from "../policies/policies.ts";
 import { nameOf } from "./snapshot-calls.ts";
@@ -60,15 +60,17 @@ async function defaultInfo({ keep }: Ports<"keep">, setting: RetentionDefault): 
   return { path: shownName(path), keepMs: keepSec * 1000, afterMs: afterSec * 1000 };
 }
 
-async function isInCache({ views }: Ports<"views">, { ino }: Place): Promise<boolean> {
-  return isCached((await views.inode(live, ino)) ?? { xattrNames: [] });
+/** What keeps locks away from it. Null if nothing does. */
+async function lockFreeOf({ views }: Ports<"views">, { ino }: Place): Promise<"a cache" | "an origin" | null> {
+  const inode = (await views.inode(live, ino)) ?? { xattrNames: [] };
+  return isCached(inode) ? "a cache" : hasOrigin(inode) ? "an origin" : null;
 }
 
 async function infoOf(engine: RetentionPorts, target: Target): Promise<RetentionInfo> {
   const { keep, snapshots } = engine;
   if (target.kind === "snapshot") return snapshotInfo(await snapshots.named(target.name));
   const { untilSec, isHeld }: RetentionLock = target.kind === "file" ? await keep.retention.file(target.ino, null) : noLock;
-  const defaults = (await isInCache(engine, target)) ? [] : keep.directories.settings.defaults;
+  const defaults = (await lockFreeOf(engine, target)) === null ? keep.directories.settings.defaults : [];
   const setting = await keep.defaults.defaultOf(defaults, target.directory);
   const rule = setting === null ? null : await defaultInfo(engine, setting);
   return { kind: target.kind, path: shownName(target.path), snapshot: "", untilMs: untilSec * 1000, isHeld, rule };
@@ -84,8 +86,9 @@ async function changeLock(engine: RetentionPorts, target: Target, step: LockStep
     const text = `${shownTarget(target)} is locked until ${shownMoment(untilMs)}, and a date can only grow`;
     throw new CfsError("NOT_PERMITTED", text, { details: { next: "give a later date; --for counts from now" } });
   }
+  const lockFree = target.kind === "snapshot" ? null : await lockFreeOf(engine, target);
+  if (lockFree !== null) invalid(`${shownTarget(target)} belongs to ${lockFree}, whose files cannot be locked`);
   if (target.kind === "snapshot") await engine.snapshots.changeLock(target.name, step);
-  else if (await isInCache(engine, target)) invalid(`${shownTarget(target)} belongs to a cache, whose files cannot be locked`);
   else await engine.keep.retention.file(target.ino, step);
   return infoOf(engine, target);
 }

@@ -7,7 +7,7 @@
  */
 import { CfsError, discardsInode, draftName, rootInode } from "@cfs/core";
 import type { Clock, ErrorCode, InodeNumber, Name } from "@cfs/core";
-import { isCached, isKeptTop, live, nameBytesMax, shardOf } from "@cfs/namespace";
+import { hasOrigin, isCached, isKeptTop, live, nameBytesMax, shardOf } from "@cfs/namespace";
 import type { Caller, Moment, NamedDirent, Rename } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -176,10 +176,10 @@ export class DiscardSteps {
     const isLifted = await this.#along(way, [entry], async (present) => {
       const inode = present.length === 0 ? null : await views.inode(live, entry.ino);
       if (inode === null || isKeptTop(inode)) return false;
-      // Nothing leaves a cache.
+      // Nothing leaves a cache or an origin.
       for (const { ino } of way.slice(0, -1)) {
         const above = await views.inode(live, ino);
-        if (above !== null && isCached(above) === isCached(inode)) return (await refusalOf(this.#rename(endOf(way), entry, ino))) === null;
+        if (above !== null && isCached(above) === isCached(inode) && hasOrigin(above) === hasOrigin(inode)) return (await refusalOf(this.#rename(endOf(way), entry, ino))) === null;
       }
       return false;
     });

@@ -5,7 +5,7 @@
  */
 import { bucketFolder, CfsError, discardsInode, isDraftPath, rootInode, Serial, serviceFolderOn } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isCached, isKeptTop, isStash, live, lostFoundNames } from "@cfs/namespace";
+import { hasOrigin, isCached, isKeptTop, isStash, live, lostFoundNames } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Quotas } from "../quotas/quotas.ts";
@@ -106,6 +106,8 @@ export class Discards {
       refuse("NOT_PERMITTED", `${shown} belongs to cfs itself`, "use the command of the service that has made it");
     if (isCached(inode) && !isKeptTop(inode))
       refuse("NOT_PERMITTED", `${shown} lies in a cache, which nothing can leave`, "discard the whole cache, or use rm -r");
+    if (hasOrigin(inode) && hasOrigin((await views.inode(live, inode.parent as InodeNumber)) ?? inode))
+      refuse("NOT_PERMITTED", `${shown} lies in an origin, which nothing can leave`, "delete its keys in the bucket, or discard the whole origin");
     for (const [guarded, { what, next }] of this.settled.guarded())
       if (await isAtOrBelow(views, guarded, root)) refuse("NOT_PERMITTED", `${shown} ${guarded === root ? "is" : "has"} ${what}`, next);
   }

@@ -7,7 +7,7 @@
  */
 import { isOldDraftName, slicesOf, slotOfKey } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
+import { hasOrigin, isCached, isOpenElsewhere, keepItemsMax, knowsDrafts, live, lockOf, shardOf } from "@cfs/namespace";
 import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
 import { WorkPlaces } from "../drafts/work-places.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -140,7 +140,7 @@ export class DefaultLocks {
 
   /** Null if the inode gets no lock. A date that somebody has given it counts more. */
   async #ruleOf(state: KvState, inode: Inode, { directory }: Waiting, known: Known): Promise<RetentionDefault | null> {
-    if (inode.nlink === 0 || isCached(inode) || lockOf(state, inode).untilSec > 0) return null;
+    if (inode.nlink === 0 || isCached(inode) || hasOrigin(inode) || lockOf(state, inode).untilSec > 0) return null;
     const { defaults } = state.keep.settings;
     if (inode.kind === "directory") return this.defaultOf(defaults, inode.ino, known);
     const { home, nlink } = inode;

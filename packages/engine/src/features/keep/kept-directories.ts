@@ -6,7 +6,7 @@
  */
 import { assert, CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { isCached, isKeptTop, keepRootsMax, live, shardOf } from "@cfs/namespace";
+import { hasOrigin, isCached, isKeptTop, keepRootsMax, live, shardOf } from "@cfs/namespace";
 import type { CacheDirectory, KeepChange, KeepRoot, KeepSettings, RetentionDefault, TopUse } from "@cfs/namespace";
 import { shownName } from "../../shards/views/paths.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -32,6 +32,10 @@ export function changeKeepIn(shards: Shards, shard: number, change: KeepChange):
 
 function without<One extends KeepRoot>(all: readonly One[], directory: InodeNumber): One[] {
   return all.filter(({ root }) => root !== directory);
+}
+
+function originRefusal(path: string, result: string): CfsError {
+  return new CfsError("INVALID", `${shownName(path)} shows a bucket, ${result}`, { details: { next: "see: cfs admin origin status" } });
 }
 
 export class KeptDirectories {
@@ -67,7 +71,9 @@ export class KeptDirectories {
   setDefault(setting: RetentionDefault): Promise<void> {
     return this.#turns.run(async () => {
       const others = without(this.settings.defaults, setting.root);
-      if ((await this.#marksOf(setting)).isCached)
+      const marks = await this.#marksOf(setting);
+      if (marks.hasOrigin) throw originRefusal(setting.path, "whose files cannot be locked");
+      if (marks.isCached)
         throw new CfsError("INVALID", `${shownName(setting.path)} belongs to a cache, whose files cannot be locked`);
       await this.#mark(setting, "retention");
       await this.#change({ defaults: [...others, setting] });
@@ -91,6 +97,7 @@ export class KeptDirectories {
     if (root === rootInode) throw new CfsError("INVALID", "the root of the file system cannot be a cache");
     const inode = await this.#parts.views.inode(live, root);
     if (inode === null) return;
+    if (hasOrigin(inode)) throw originRefusal(path, "and so cannot be a cache");
     if (isCached(inode) && !isKeptTop(inode))
       throw new CfsError("INVALID", `${shownName(path)} lies in a cache`, { details: { next: "see: cfs admin cache list" } });
     if (isCached(inode) === isWanted || inode.entryCount === 0) return;
@@ -140,9 +147,9 @@ export class KeptDirectories {
     this.#settledNumber = Math.max(this.#settledNumber, settings.number);
   }
 
-  async #marksOf({ root }: KeepRoot): Promise<{ readonly isCached: boolean; readonly isTop: boolean }> {
+  async #marksOf({ root }: KeepRoot): Promise<Readonly<Record<"isCached" | "isTop" | "hasOrigin", boolean>>> {
     const inode = (await this.#parts.views.inode(live, root)) ?? { xattrNames: [] };
-    return { isCached: isCached(inode), isTop: isKeptTop(inode) };
+    return { isCached: isCached(inode), isTop: isKeptTop(inode), hasOrigin: hasOrigin(inode) };
   }
 
   async #mark({ root, path }: KeepRoot, use: TopUse): Promise<void> {

@@ -7,7 +7,7 @@
 import type { FileStorage } from "@cfs/api";
 import { CfsError, codeText, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { extentsNotIn, regionBytes, versionsOfRegion } from "@cfs/namespace";
+import { extentsNotIn, hasOrigin, regionBytes, versionsOfRegion } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
@@ -34,6 +34,8 @@ export interface FileLayout extends TalliedLayout {
   readonly snapshotBytes: number | null;
   /** An older release does not report it. */
   readonly storage?: FileStorage;
+  /** Its holes are bytes of a bucket. */
+  readonly hasOrigin?: true;
 }
 
 interface LayoutCalls {
@@ -110,6 +112,7 @@ export class FileLayouts {
       beginBytes: first * regionBytes,
       endBytes: Math.min(contentBytes, next * regionBytes),
       snapshotBytes,
+      ...(hasOrigin(found) && { hasOrigin: true }),
       storage: await this.#storageOf(ino, state, tally),
     };
   }
