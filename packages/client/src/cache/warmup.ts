@@ -87,7 +87,8 @@ export class Warmup {
       if (this.#counts.problemCount++ < problemsMax) problems.push({ path: below, code, message: text });
     };
     // The next walk meets the same problems.
-    if (hasOrigin) await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#fetch(file), onProblem: () => undefined }).run(path);
+    if (hasOrigin)
+      await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#fetch(file), onProblem: () => undefined }).run(path);
     await new FileWalk({ vfs, caller, signal: this.#signal, visit: (file) => this.#visit(file), onProblem }).run(path);
     this.#signal.throwIfAborted();
     return { ...this.#counts, problems };

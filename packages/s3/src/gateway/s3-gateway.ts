@@ -91,7 +91,15 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
   const isReady = (): boolean => keys.isConfirmed;
   const server = await S3Server.listen(
-    { ...parts, ...counting, hostId: gatewayHostId(remote.clusterId), isReady, keys: access, tokens, service: { ...service, interceptors: [access, ...service.interceptors] } },
+    {
+      ...parts,
+      ...counting,
+      hostId: gatewayHostId(remote.clusterId),
+      isReady,
+      keys: access,
+      tokens,
+      service: { ...service, interceptors: [access, ...service.interceptors] },
+    },
     { ...listen, region, domains, tls },
   ).catch((reason: unknown) => {
     throw reason instanceof CfsError ? reason : addressError(listen, reason as NodeJS.ErrnoException);

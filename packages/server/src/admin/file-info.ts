@@ -39,7 +39,12 @@ export function spareDrivesOf(copies: readonly number[]): number {
 }
 
 async function find({ views }: Ports<"views">, text: string): Promise<{ path: string; ino: InodeNumber; directory: InodeNumber }> {
-  await views.lookAlong(Buffer.from(text).toString("latin1").split("/").filter((part) => part !== "") as Name[]);
+  await views.lookAlong(
+    Buffer.from(text)
+      .toString("latin1")
+      .split("/")
+      .filter((part) => part !== "") as Name[],
+  );
   const [, above = text, last = ""] = /^(.*\/)([^/]+)$/s.exec(text) ?? [];
   const name = Buffer.from(last).toString("latin1") as Name;
   const isPlain = !["", ".", ".."].includes(name) && name.length <= 255 && !name.includes("\0");

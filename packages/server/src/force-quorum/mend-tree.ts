@@ -68,7 +68,10 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       if (!isListedAgain) report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
       if (isListedAgain)
-        applyOffline(tree.stateOf(name.parent), { type: "changeOrigin", change: { kind: "listed", directory: name.parent, skipped: null } });
+        applyOffline(tree.stateOf(name.parent), {
+          type: "changeOrigin",
+          change: { kind: "listed", directory: name.parent, skipped: null },
+        });
       parts.used.note(name.ino);
       if (tree.cut === live) setName(name.parent, name.name, null);
     },

@@ -136,7 +136,8 @@ export class RoundMerge {
     if (inode !== null && (this.#merge.hasMade(inode) || (await store.knows(inode.ino, fact.taken)))) return false;
     // Each round brings a refused file again, so it must cost no bytes.
     const directory = await now.directory(place?.parent ?? null);
-    if (inode === null ? directory !== null && (isCached(directory) || hasOrigin(directory) || isImmutable(directory)) : isSealed(inode)) return false;
+    if (inode === null ? directory !== null && (isCached(directory) || hasOrigin(directory) || isImmutable(directory)) : isSealed(inode))
+      return false;
     if (item.content === "spans" || item.node.sizeBytes <= smallBytesMax) return true;
     if (this.#isResumed && directory !== null && !hasOrigin(directory)) {
       const { parent, name } = this.#merge.draftOf(directory.ino, item.ino);

@@ -237,6 +237,8 @@ export class InodeCopies {
     const isNewer = to.birthSec > from.ctimeSec || (to.birthSec === from.ctimeSec && to.birthNsec > from.ctimeNsec);
     if ((source.isLive && !isNewer) || !(await this.hasAttributesOf(from, to))) return false;
     // The server may have refused a piece, and taken the commands behind it.
-    return (await tree.allocatedBytes(to.ino)) === (from.isAllocatedStale ? await tree.allocatedBytes(from.ino) : shownAllocatedBytes(from));
+    return (
+      (await tree.allocatedBytes(to.ino)) === (from.isAllocatedStale ? await tree.allocatedBytes(from.ino) : shownAllocatedBytes(from))
+    );
   }
 }

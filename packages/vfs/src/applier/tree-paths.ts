@@ -35,7 +35,9 @@ export async function mustEnter(source: TreeSource, directory: Inode, names: rea
 /** For a directory that a clone or a restore would write to. */
 export function mustHaveNoOrigin(directory: Inode, path: string): void {
   if (!hasOrigin(directory)) return;
-  throw new CfsError("READ_ONLY", `${path} shows a bucket, which cfs does not change`, { details: { next: "name a target outside of it" } });
+  throw new CfsError("READ_ONLY", `${path} shows a bucket, which cfs does not change`, {
+    details: { next: "name a target outside of it" },
+  });
 }
 
 /** With `snapshots`, the path may lead through `.snapshots/NAME`. */

@@ -179,7 +179,8 @@ export class DiscardSteps {
       // Nothing leaves a cache or an origin.
       for (const { ino } of way.slice(0, -1)) {
         const above = await views.inode(live, ino);
-        if (above !== null && isCached(above) === isCached(inode) && hasOrigin(above) === hasOrigin(inode)) return (await refusalOf(this.#rename(endOf(way), entry, ino))) === null;
+        if (above !== null && isCached(above) === isCached(inode) && hasOrigin(above) === hasOrigin(inode))
+          return (await refusalOf(this.#rename(endOf(way), entry, ino))) === null;
       }
       return false;
     });

@@ -107,7 +107,11 @@ export class Discards {
     if (isCached(inode) && !isKeptTop(inode))
       refuse("NOT_PERMITTED", `${shown} lies in a cache, which nothing can leave`, "discard the whole cache, or use rm -r");
     if (hasOrigin(inode) && hasOrigin((await views.inode(live, inode.parent as InodeNumber)) ?? inode))
-      refuse("NOT_PERMITTED", `${shown} lies in an origin, which nothing can leave`, "delete its keys in the bucket, or discard the whole origin");
+      refuse(
+        "NOT_PERMITTED",
+        `${shown} lies in an origin, which nothing can leave`,
+        "delete its keys in the bucket, or discard the whole origin",
+      );
     for (const [guarded, { what, next }] of this.settled.guarded())
       if (await isAtOrBelow(views, guarded, root)) refuse("NOT_PERMITTED", `${shown} ${guarded === root ? "is" : "has"} ${what}`, next);
   }

@@ -73,8 +73,7 @@ export class KeptDirectories {
       const others = without(this.settings.defaults, setting.root);
       const marks = await this.#marksOf(setting);
       if (marks.hasOrigin) throw originRefusal(setting.path, "whose files cannot be locked");
-      if (marks.isCached)
-        throw new CfsError("INVALID", `${shownName(setting.path)} belongs to a cache, whose files cannot be locked`);
+      if (marks.isCached) throw new CfsError("INVALID", `${shownName(setting.path)} belongs to a cache, whose files cannot be locked`);
       await this.#mark(setting, "retention");
       await this.#change({ defaults: [...others, setting] });
     });
