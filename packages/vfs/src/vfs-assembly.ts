@@ -156,18 +156,7 @@ export abstract class VfsAssembly {
     this.swaps = new NameSwaps({ state, durability, commands, tree, errors });
     const ids = parts.ids ?? null;
     const late = (this.late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
-    this.liveTree = new LiveTree({
-      ...this.forgetting,
-      fetcher,
-      origins: this.entries.origins,
-      attempts,
-      commands,
-      tree,
-      quotas,
-      content,
-      errors,
-      ranges: this.ranges,
-    });
+    this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
     const load = (this.load = new LoadMeter(clock));
     const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>
       this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);

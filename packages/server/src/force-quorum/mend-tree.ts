@@ -30,6 +30,12 @@ const problemsMax = 100_000;
 /** One mend can uncover the next one: a name, then its counts, then their sums. */
 const roundsMax = 8;
 
+/** A directory of an origin gets a lost name back from its bucket. False for any other one. */
+function listsAgain(tree: TreeRemains, directory: InodeNumber): boolean {
+  if (tree.cut !== live || !tree.isInBucket(directory)) return false;
+  return applyOffline(tree.stateOf(directory), { type: "changeOrigin", change: { kind: "listed", directory, skipped: null } }) === 0;
+}
+
 /** Returns the number of whole live files. */
 export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: number }> {
   const { shards, data, job, report } = parts;
@@ -64,14 +70,8 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
       changed.clear();
     },
     lost: (path, reason, name) => {
-      const isListedAgain = name !== undefined && tree.cut === live && tree.isInBucket(name.parent);
-      if (!isListedAgain) report({ kind: "lost", path: shownPath(path), reason });
+      if (name === undefined || !listsAgain(tree, name.parent)) report({ kind: "lost", path: shownPath(path), reason });
       if (name === undefined) return;
-      if (isListedAgain)
-        applyOffline(tree.stateOf(name.parent), {
-          type: "changeOrigin",
-          change: { kind: "listed", directory: name.parent, skipped: null },
-        });
       parts.used.note(name.ino);
       if (tree.cut === live) setName(name.parent, name.name, null);
     },

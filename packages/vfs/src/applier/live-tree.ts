@@ -12,13 +12,13 @@ import { seekData } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { Fetcher } from "../cache/fetcher.ts";
-import type { OriginLooks } from "../cache/origin-looks.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { ChangeTerms, CommandRunner } from "../commands/command-runner.ts";
 import { openNoAtime, openReadWrite } from "../hand-over/handles.ts";
 import type { FileHandle } from "../hand-over/handles.ts";
 import type { LatchedErrors } from "../hand-over/latched-errors.ts";
+import type { Entries } from "../kernel/entries.ts";
 import type { References } from "../kernel/references.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { FileContent } from "../operations/file-content.ts";
@@ -32,7 +32,7 @@ import type { TreeEntry, TreePage, TreeSource } from "./tree-source.ts";
 export interface LiveTreeParts {
   readonly state: PartialState;
   readonly fetcher: Fetcher;
-  readonly origins: OriginLooks;
+  readonly entries: Pick<Entries, "origins">;
   readonly attempts: Attempts;
   readonly commands: CommandRunner;
   readonly durability: Durability;
@@ -101,17 +101,17 @@ export class LiveTree implements TreeSource {
   }
 
   child(parent: InodeNumber, name: Name): Awaitable<Inode | null> {
-    const { attempts, origins, state, tree } = this.#parts;
+    const { attempts, entries, state, tree } = this.#parts;
     return attempts.run(() => {
-      origins.beforeLookup(tree.inodeOf(parent), name);
+      entries.origins.beforeLookup(tree.inodeOf(parent), name);
       const dirent = state.dirent(parent, name);
       return dirent && copyOf(state.inode(dirent.ino));
     });
   }
 
   async page(directory: InodeNumber, after: number, isForCopy: boolean): Promise<TreePage> {
-    const { attempts, fetcher, origins, tree } = this.#parts;
-    await attempts.run(() => origins.beforeOpen(tree.inodeOf(directory)));
+    const { attempts, fetcher, tree } = this.#parts;
+    await attempts.run(() => this.#parts.entries.origins.beforeOpen(tree.inodeOf(directory)));
     const page = await fetcher.page(directory, after, pageEntries, isForCopy);
     fetcher.learnPage(directory, page);
     // The cache knows the changes that the page lacks.

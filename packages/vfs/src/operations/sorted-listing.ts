@@ -19,7 +19,7 @@ export interface SortedEntry {
   /** They count no lookup. */
   readonly attributes: Attributes;
   readonly xattr: Uint8Array | null;
-  /** It is a directory with an entry that is no directory, or with an origin. False says nothing. */
+  /** A directory with an origin, or with an entry that is no directory. False says nothing. */
   readonly holdsFiles: boolean;
 }
 
