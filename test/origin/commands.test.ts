@@ -104,8 +104,9 @@ async function failAndRecover(scene: Scene): Promise<void> {
   await expectAccessible(page);
 
   bed.bucket.faultOf = () => null;
+  // No program reads meanwhile.
+  await expect.poll(async () => (await follower.reasons()).map(({ code }) => code), { timeout: 40_000 }).not.toContain("origin-fails");
   await follower.followAdvised(advice, "try the bucket again", { PATH: "/data" });
-  await expect.poll(async () => (await follower.reasons()).map(({ code }) => code)).not.toContain("origin-fails");
   await expectText(page, "Origins", /works\s+5 files/);
   expect(troubles).toEqual([]);
   await page.close();

@@ -29,11 +29,18 @@ export interface ObjectVersion {
   readonly versionId?: string | undefined;
 }
 
+interface Failure {
+  readonly error: CfsError;
+  readonly repeat: () => Promise<unknown>;
+  dueMs: number;
+}
+
 type Call<Result> = Parameters<typeof S3Store.prototype.request<Result>>[0];
 
 /** A call fails when no byte has moved for so long. A program waits for it. */
 const timeoutMs = 15_000;
 const pageKeys = 1_000;
+const recheckMs = 10_000;
 
 export function newCounts(): RequestCounts {
   return { listCount: 0, headCount: 0, getCount: 0, fetchedBytes: 0 };
@@ -67,13 +74,15 @@ export class OriginBucket {
   readonly #breaker: Breaker;
   readonly #isImpatient: boolean;
   #store: Promise<S3Store> | null = null;
+  readonly #clock: Clock;
   /** Of the last request. */
-  problem: CfsError | null = null;
+  #failure: Failure | null = null;
   /** The header `x-amz-id-2` of the last listing. */
   hostId: string | undefined;
 
   /** `isImpatient`: a request fails with its first error. */
   constructor(clock: Clock, access: BucketAccess, counts: RequestCounts, { isImpatient = false }: { readonly isImpatient?: boolean } = {}) {
+    this.#clock = clock;
     this.#isImpatient = isImpatient;
     this.access = access;
     this.#counts = counts;
@@ -83,6 +92,26 @@ export class OriginBucket {
   /** Several requests in a row have failed. Nobody should wait for one that is not needed. */
   get isAway(): boolean {
     return this.#breaker.problem !== null;
+  }
+
+  get problem(): CfsError | null {
+    return this.#failure?.error ?? null;
+  }
+
+  /**
+   * Repeats the last request if it has failed and is due, so that a problem ends with its cause
+   * also on a node that no program asks.
+   */
+  async recheck(): Promise<void> {
+    if (this.#failure === null || this.#clock.monotonicMs() < this.#failure.dueMs) return;
+    // Its result replaces the record.
+    this.#failure.dueMs = Infinity;
+    await this.#failure.repeat();
+  }
+
+  #failed(error: CfsError, repeat: Failure["repeat"]): CfsError {
+    this.#failure = { error, repeat, dueMs: this.#clock.monotonicMs() + recheckMs };
+    return error;
   }
 
   /** What lies directly below the prefix. */
@@ -132,7 +161,9 @@ export class OriginBucket {
   }
 
   /** Null if the key has another object by now, or none. */
-  async read({ key, etag, sizeBytes, versionId }: ObjectVersion, { offsetBytes, lengthBytes }: ByteRange): Promise<Uint8Array | null> {
+  async read(version: ObjectVersion, range: ByteRange): Promise<Uint8Array | null> {
+    const { key, etag, sizeBytes, versionId } = version;
+    const { offsetBytes, lengthBytes } = range;
     const bounds = `${offsetBytes}-${offsetBytes + lengthBytes - 1}`;
     const request = { Key: textOfBytes(key), Range: `bytes=${bounds}`, IfMatch: `"${etag}"`, VersionId: versionId };
     const result = await this.#send("getCount", async (client, Bucket) => {
@@ -152,7 +183,7 @@ export class OriginBucket {
         return new CfsError("IO", `${shownName(key)} is archived`, { details: { next: "restore the object in the bucket" } });
       }
     });
-    if (result instanceof CfsError) throw (this.problem = result);
+    if (result instanceof CfsError) throw this.#failed(result, () => this.read(version, range));
     this.#counts.fetchedBytes += result?.length ?? 0;
     return result;
   }
@@ -182,10 +213,10 @@ export class OriginBucket {
     try {
       const store = await this.#open();
       const result = await (this.#isImpatient ? store.request(counted) : this.#breaker.run(() => store.request(counted)));
-      this.problem = null;
+      this.#failure = null;
       return result;
     } catch (reason) {
-      throw (this.problem = withOwnRights(CfsError.from(reason)));
+      throw this.#failed(withOwnRights(CfsError.from(reason)), () => this.#send(kind, call));
     }
   }
 

@@ -62,6 +62,7 @@ export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): No
   return {
     originReports: (ids) => {
       node.keepOnly(ids);
+      node.recheckBuckets();
       return ids.map((id) => reportOf(node, id));
     },
     originSkipped: async (id) => {

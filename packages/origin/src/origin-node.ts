@@ -104,6 +104,10 @@ export class OriginNode {
     }
   }
 
+  recheckBuckets(): void {
+    for (const bucket of this.#buckets.values()) this.own(bucket.recheck());
+  }
+
   /** `close` waits for the work. It has told its callers of an expected failure. */
   own(work: Promise<unknown>): void {
     const onError = (reason: unknown): void => {
