@@ -101,7 +101,8 @@ async function openServer(stack: AsyncDisposableStack) {
   for (const path of data) mkdirSync(path);
   const store = new MemoryStore();
   // An origin makes requests of its own, and finds an empty bucket.
-  const request = (call: (client: object) => unknown): unknown => call({ listObjectsV2: async () => ({ IsTruncated: false }) });
+  const request = (call: (client: object) => unknown): unknown =>
+    call({ listObjectsV2: async () => ({ $metadata: {}, IsTruncated: false }) });
   vi.spyOn(S3Store, "open").mockResolvedValue(Object.assign(store, { request, close: () => undefined }) as unknown as S3Store);
   const own = { host: "127.0.0.1", port: 0 };
   const plain = { degraded: false, shardCount: 1, isScattered: false, labels: [], join: null, authoritySecret: null, advertise: [] };
