@@ -6,9 +6,9 @@ import { servicesFamily } from "./services-family.ts";
 
 const page = readFileSync(new URL("../../../../../docs/operating/together.md", import.meta.url), "utf8");
 
-/** Each as its row, its column and its text. */
+/** Of the first table: each as its row, its column and its text. */
 function cellsOf(text: string): (readonly [string, string, string])[] {
-  const lines = text.match(/^\|.*/gm) ?? [];
+  const lines = /^\|.*(?:\n\|.*)*/m.exec(text)?.[0].split("\n") ?? [];
   const [head = [], , ...rows] = lines.map((line) =>
     line
       .replaceAll(/\[(\w+)\]\S+/g, "$1")
