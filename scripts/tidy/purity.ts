@@ -29,6 +29,7 @@ const waitingScans = new Set(
     "snapshots/lost-versions.ts",
     "keep/keep-state.ts",
     "origins/origin-state.ts",
+    "origins/unsent-state.ts",
     "trash/trash-state.ts",
     "rests/rest-state.ts",
     "rests/parcel-regions.ts",

@@ -76,7 +76,8 @@ async function fillAndEvict(scene: Scene): Promise<void> {
 
   expect(await operator.must("admin origin evict /data/a")).toBe("evicted 5.00 MiB of 1 file in /data/a\n");
   const bytes = { listed_bytes: 8 * mib, cached_bytes: 3 * mib, size_bytes: 1 << 30, fetched_bytes_total: 8 * mib };
-  await expect.poll(() => metricsOf(scene)).toEqual({ ...bytes, failing: 0, files: 4, skipped_keys: 1, list, head, get });
+  const unwritten = { dirty_files: 0, dirty_bytes: 0, gone_keys: 0, lag_seconds: 0, conflicts: 0, sent_bytes_total: 0, put: 0, delete: 0 };
+  await expect.poll(() => metricsOf(scene)).toEqual({ ...bytes, ...unwritten, failing: 0, files: 4, skipped_keys: 1, list, head, get });
   expect(await operator.must("admin workers")).toMatch(/ origins +(idle|busy) /);
 }
 
@@ -88,7 +89,7 @@ async function failAndRecover(scene: Scene): Promise<void> {
   await bed.remount();
   await expect(readFile(bed.at("a/large"))).rejects.toMatchObject({ code: "EIO" });
   const advice = await follower.advice("origin-fails");
-  expect(advice.screen).toMatch(/\/data cannot read its bucket: .*denies access.*allow s3:ListBucket and s3:GetObject/s);
+  expect(advice.screen).toMatch(/\/data cannot use its bucket: .*denies access.*allow s3:ListBucket and s3:GetObject/s);
   expect(await operator.cfs("admin origin status")).toMatchObject({
     code: 3,
     stdout: expect.stringMatching(/\n! .*denies access/) as string,
@@ -99,7 +100,7 @@ async function failAndRecover(scene: Scene): Promise<void> {
   const { page, troubles } = await openTab(await openBrowser(), url);
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Space" }).click();
   const row =
-    /\/data\s+s3:\/\/bucket\/set\s+fails\s+4 files, 8.00 MiB\s+3.00 MiB of 1.00 GiB\s+\d+ LIST.*\s+8.00 MiB\s+1\s.*denies access/s;
+    /\/data\s+s3:\/\/bucket\/set\s+fails\s+4 files, 8.00 MiB\s+3.00 MiB of 1.00 GiB\s+read-only\s+\d+ LIST.*\s+8.00 MiB\s+1\s.*denies access/s;
   await expectText(page, "Origins", row);
   await expectAccessible(page);
 

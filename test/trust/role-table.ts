@@ -19,6 +19,7 @@ export const callsByRole: Readonly<Record<"all" | "viewer" | "operator" | "admin
     policySet policyPlan policyShow trashSet quotaSet quotaRemove retentionShow reduceSet reduceStatus cacheSet
     snapshotCreate snapshotDiff scheduleSet
     siteVerify sitePause siteResume siteConflictList tierFlush warmup drill originRefresh originEvict noticeList noticeTest
+    originFlush originConflicts
     browseDirectory browseVersions browseTrash restorePlan restoreStart restoreList restoreStop
     scrubStop volumeChange bucketList bucketSizes bucketCreate
   `),

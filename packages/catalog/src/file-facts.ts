@@ -4,7 +4,7 @@
  * Invariant: the work for one file is bounded. So `stored` and `tier` of a large file come from
  * samples that are spread over it.
  */
-import { accessAclName, fileKinds, hasOrigin, regionBytes, shownAllocatedBytes } from "@cfs/namespace";
+import { accessAclName, fileKinds, isBacked, regionBytes, shownAllocatedBytes } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { longAcl, tiers } from "./protocol.ts";
 import type { Facts } from "./protocol.ts";
@@ -36,7 +36,7 @@ function sampledExtents(state: Content, { ino, sizeBytes, allocatedBytes }: Inod
 /** `isPacked` false: some data is still in the journal, so it will soon take less space. */
 function placeOf(state: Content, inode: Inode): { storedBytes: number; tier: Tier; isPacked: boolean; work: number } {
   // No event tells of a fill or an eviction, so the cached bytes would never be right.
-  if (hasOrigin(inode)) return { storedBytes: 0, tier: inode.sizeBytes === 0 ? null : "s3", isPacked: true, work: 0 };
+  if (isBacked(inode)) return { storedBytes: 0, tier: inode.sizeBytes === 0 ? null : "s3", isPacked: true, work: 0 };
   const { allocatedBytes } = inode;
   const extents = inode.hasExtents ? sampledExtents(state, inode) : [];
   const found = new Set<Tier>();

@@ -318,6 +318,19 @@ export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDr
 export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";
 export { withoutReap } from "./operations/link-unlink.ts";
 export { hasOrigin, isFromBucket, isOriginTop, isUnlisted, originName, shownAllocatedBytes } from "./origins/origin-marks.ts";
+export { hasWriteBack, isBacked, isLocal, lacksBytes, writtenBytesMax } from "./origins/origin-marks.ts";
+export {
+  conflictsName,
+  finalKeyOf,
+  isExported,
+  isOwnName,
+  isUsableName,
+  keyBytesMax,
+  lostKeyName,
+  mayImport,
+} from "./origins/origin-keys.ts";
+export { frozenStepBytes } from "./origins/write-back-records.ts";
+export type { OwnKey, UnsentInode, Waiting, WriteBackStep } from "./origins/write-back-records.ts";
 export { evictedBytesMax, noOriginSums, originItemsMax, skippedKeysMax } from "./origins/origin-records.ts";
 export type {
   ImportedFile,

@@ -4,5 +4,5 @@ export { DirectoryStore } from "./directory-store.ts";
 export { MemoryStore } from "./memory-store.ts";
 export type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
 export { statusOf } from "./s3-error.ts";
-export { bodyOf, S3Store } from "./s3-store.ts";
+export { bodyOf, md5Of, S3Store } from "./s3-store.ts";
 export type { S3StoreOptions } from "./s3-store.ts";

@@ -34,7 +34,7 @@ export interface S3StoreOptions {
 const hashStepBytes = 1 << 20;
 
 /** Other work runs between the steps. */
-async function md5Of(bytes: Uint8Array): Promise<Buffer> {
+export async function md5Of(bytes: Uint8Array): Promise<Buffer> {
   const md5 = createHash("md5");
   for (let at = 0; at < bytes.length; at += hashStepBytes) {
     if (at > 0) await nextTurn();

@@ -10,9 +10,9 @@ import { CfsError, rootInode, shownName, shownText, unless } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { directoryAt } from "@cfs/engine";
 import type { Directory } from "@cfs/engine";
-import { hasOrigin, isCached, isKeptTop, isSealed, live, rulesWithOrigins } from "@cfs/namespace";
+import { hasOrigin, isCached, isExported, isKeptTop, isSealed, isUsableName, live, rulesWithOrigins } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import { bytesOfText, isUsableName } from "./keys.ts";
+import { bytesOfText } from "./keys.ts";
 import type { OriginHost } from "./origin-host.ts";
 import { cleanEndpoint, cleanUrl, originsMax, overlaps, partsOfUrl } from "./settings.ts";
 import type { OriginSetting } from "./settings.ts";
@@ -27,7 +27,13 @@ function refusal(code: CfsError["code"], text: string, next: string): CfsError {
   return new CfsError(code, text, { details: { next } });
 }
 
-function optionsOf(request: OriginAddRequest, old: OriginSetting | undefined, owner: Pick<Inode, "uid" | "gid">): Options {
+function optionsOf(
+  request: OriginAddRequest,
+  old: OriginSetting | undefined,
+  owner: Pick<Inode, "uid" | "gid">,
+  clusterId: string,
+): Options {
+  const writer = request.hasWriteBack === undefined ? old?.writer : request.hasWriteBack ? clusterId : undefined;
   const options: Options = {
     url: cleanUrl(request.url),
     endpoint: cleanEndpoint(request.endpoint ?? old?.endpoint ?? ""),
@@ -38,16 +44,20 @@ function optionsOf(request: OriginAddRequest, old: OriginSetting | undefined, ow
     uid: request.uid ?? old?.uid ?? owner.uid,
     gid: request.gid ?? old?.gid ?? owner.gid,
     isRemoving: false,
+    ...(writer !== undefined && { writer }),
   };
   if (options.refreshMs < refreshMsMin || options.refreshMs > refreshMsMax)
     throw refusal("INVALID", "the time between two listings is out of range", "give --refresh from 1s to 1y");
   if (!/^[\w-]*$/.test(options.region)) throw refusal("INVALID", `${shownText(options.region)} is no region`, "write it as eu-west-1");
   if (Math.max(options.uid, options.gid) > idMax) throw refusal("INVALID", "no user or group has that number", `use 0 to ${idMax}`);
+  if (writer !== undefined && !isExported(options.url))
+    throw refusal("INVALID", `${shownText(options.url)} has a name that cfs keeps for itself`, "use another prefix");
   if (old === undefined) return options;
   const remove = `first run: cfs admin origin remove ${shownName(old.path)}`;
   if (old.isRemoving) throw refusal("BUSY", `the removal of ${shownText(old.url)} has not ended`, remove);
   if (old.url !== options.url) throw refusal("EXISTS", `${shownName(old.path)} shows ${shownText(old.url)}`, remove);
   if (old.uid !== options.uid || old.gid !== options.gid) throw refusal("INVALID", "the owner of an origin cannot change", remove);
+  if ((old.writer === undefined) !== (writer === undefined)) throw refusal("INVALID", "an origin cannot get or lose write-back", remove);
   return options;
 }
 
@@ -64,12 +74,15 @@ function mustBeFree(path: string, inode: Inode, isNew: boolean): void {
   if (inode.entryCount > 0) throw refusal("NOT_EMPTY", `${shown} is not empty`, next);
 }
 
-async function mustBeReadable(host: OriginHost, options: Options): Promise<void> {
+async function mustBeUsable(host: OriginHost, options: Options): Promise<void> {
   const { engine, tier } = host.node.parts;
   const ofTier = tier();
   if (ofTier !== null && overlaps(ofTier, options))
     throw refusal("INVALID", `${shownText(options.url)} overlaps ${shownText(ofTier.url)}, which the S3 tier owns`, "use another prefix");
-  const found = await host.callsOf.everywhere(async (calls, node) => ({ node, error: await calls.originProbe(options) }));
+  const found = await host.callsOf.everywhere(async (calls, node) => ({
+    node,
+    error: await calls.originProbe(options, options.writer !== undefined),
+  }));
   const failed = found.filter(({ error }) => error !== null);
   const { node, error = null } = failed[0] ?? {};
   if (error === null) return;
@@ -94,8 +107,8 @@ export async function addOrigin(host: OriginHost, request: OriginAddRequest): Pr
   if (existing === null && !isUsableName(name)) throw refusal("INVALID", `${shownName(name)} cannot be its name`, "choose another one");
   if (old === undefined && node.settings.length >= originsMax)
     throw refusal("INVALID", `a file system has at most ${originsMax} origins`, "remove one, or add a shorter prefix");
-  const options = optionsOf(request, old, inode);
-  await mustBeReadable(host, options);
+  const options = optionsOf(request, old, inode, node.parts.clusterId);
+  await mustBeUsable(host, options);
   if (old !== undefined) return keeper.store(old.id, { ...old, ...options, path }).then(() => old.id);
 
   if (existing === null) await callsOf.ofInode(place.root).originMake(place.root, name as Name, options);
@@ -104,7 +117,9 @@ export async function addOrigin(host: OriginHost, request: OriginAddRequest): Pr
   await keeper.store(id, { id, root, path, ...options });
   host.wake();
   try {
-    await callsOf.ofInode(root).originMarkTop(root, { id, key: partsOfUrl(options.url).prefix, etag: "" });
+    await callsOf
+      .ofInode(root)
+      .originMarkTop(root, { id, key: partsOfUrl(options.url).prefix, etag: "", serial: 0 }, options.writer !== undefined);
   } catch (reason) {
     if (CfsError.from(reason).code !== "NOT_EMPTY") throw reason;
     await keeper.store(id, null);

@@ -1,24 +1,17 @@
-/**
- * The requests of one origin to its bucket. It only lists and gets. Keys are bytes (keys.ts).
- *
- * Invariant: `read` gives all bytes of the range, and only of the version with that ETag and size.
- * It checks the answer itself, because a store may ignore `If-Match` and `Range`.
- */
-import type { Readable } from "node:stream";
-import { CfsError, shownName } from "@cfs/core";
-import type { Clock } from "@cfs/core";
-import { bodyOf, Breaker, S3Store, statusOf } from "@cfs/object-store";
+/** The port to the bucket of one origin. Keys are bytes (keys.ts). */
+import type { CfsError } from "@cfs/core";
 import type { ByteRange } from "@cfs/object-store";
-import { bytesOfText, decodeKey, textOfBytes } from "./keys.ts";
 import type { KeyPage, ObjectFacts } from "./keys.ts";
-import { partsOfUrl } from "./settings.ts";
 import type { BucketAccess } from "./settings.ts";
 
 export interface RequestCounts {
   listCount: number;
   headCount: number;
   getCount: number;
+  putCount: number;
+  deleteCount: number;
   fetchedBytes: number;
+  sentBytes: number;
 }
 
 export interface ObjectVersion {
@@ -29,211 +22,64 @@ export interface ObjectVersion {
   readonly versionId?: string | undefined;
 }
 
-interface Failure {
-  readonly error: CfsError;
-  readonly repeat: () => Promise<unknown>;
-  dueMs: number;
+export interface Upload {
+  readonly key: string;
+  /** The ETag that the key must have. Empty: it must have no object. */
+  readonly oldEtag: string;
+  /** The object carries it, so that a server knows its own upload after a lost answer. */
+  readonly token: string;
 }
 
-type Call<Result> = Parameters<typeof S3Store.prototype.request<Result>>[0];
+export interface UploadInParts extends Upload {
+  readonly uploadId: string;
+}
 
-/** A call fails when no byte has moved for so long. A program waits for it. */
-const timeoutMs = 15_000;
-const pageKeys = 1_000;
-const recheckMs = 10_000;
+/** Each change of an object has a condition. A result of null says that it did not hold. */
+export interface BucketWrites {
+  /** Gives the new ETag. */
+  put(upload: Upload, bytes: Uint8Array): Promise<string | null>;
+  /** The object gets the metadata of `like`. */
+  begin(upload: Upload, like?: ObjectVersion): Promise<UploadInParts | null>;
+  /** Parts count from 1. */
+  putPart(upload: UploadInParts, number: number, bytes: Uint8Array): Promise<string>;
+  copyPart(upload: UploadInParts, number: number, source: ObjectVersion, range: ByteRange): Promise<string | null>;
+  complete(upload: UploadInParts, partEtags: readonly string[]): Promise<string | null>;
+  abort(upload: Pick<UploadInParts, "key" | "uploadId">): Promise<void>;
+  /** False if the key has another object. */
+  delete(key: string, etag: string): Promise<boolean>;
+}
+
+export interface OriginBucket {
+  readonly access: BucketAccess;
+  readonly writes: BucketWrites;
+  /** Several reads in a row have failed. Nobody should wait for one that is not needed. */
+  readonly isAway: boolean;
+  /** Of the last request that has only read. */
+  readonly problem: CfsError | null;
+  /** The header `x-amz-id-2` of the last listing. */
+  readonly hostId: string | undefined;
+  /**
+   * Repeats the last read if it has failed and is due, so that a problem ends with its cause also
+   * on a node that no program asks.
+   */
+  recheck(): Promise<void>;
+  /** What lies directly below the prefix. */
+  list(prefix: string, token: string | null): Promise<KeyPage>;
+  /** The first keys at any depth. */
+  firstKeys(prefix: string, count: number): Promise<KeyPage["objects"]>;
+  /** Null only if the store says that there is no such object. */
+  head(key: string): Promise<(ObjectFacts & Pick<Upload, "token">) | null>;
+  /** All bytes of the range. Null if the key has another object by now, or none. */
+  read(version: ObjectVersion, range: ByteRange): Promise<Uint8Array | null>;
+  /** Null if the bucket does not keep that version, or does not show its versions. */
+  versionIdOf(version: ObjectVersion): Promise<string | null>;
+  /** Requests that are under way fail. */
+  close(): Promise<void>;
+}
+
+/** `isImpatient`: a request fails with its first error. */
+export type OpenBucket = (access: BucketAccess, counts: RequestCounts, isImpatient: boolean) => OriginBucket;
 
 export function newCounts(): RequestCounts {
-  return { listCount: 0, headCount: 0, getCount: 0, fetchedBytes: 0 };
-}
-
-function etagOf(text: string | undefined): string {
-  return (text ?? "").replace(/^"|"$/g, "");
-}
-
-function factsOf(sizeBytes: number | undefined, etag: string | undefined, modified: Date | undefined): ObjectFacts {
-  return { sizeBytes: sizeBytes ?? Number.NaN, etag: etagOf(etag), mtime: { sec: Math.floor((modified?.getTime() || 0) / 1000), nsec: 0 } };
-}
-
-function keyOf(encoding: string | undefined, text: string | undefined = ""): string {
-  return encoding === "url" ? decodeKey(text) : bytesOfText(text);
-}
-
-function isMissing(reason: unknown): boolean {
-  return statusOf(reason) === 404 && (reason as Error).name !== "NoSuchBucket";
-}
-
-/** The store names the rights that the tier needs. */
-function withOwnRights(error: CfsError): CfsError {
-  if (!String(error.details["next"]).includes("s3:PutObject")) return error;
-  return new CfsError(error.code, error.text, { cause: error, details: { next: "allow s3:ListBucket and s3:GetObject" } });
-}
-
-export class OriginBucket {
-  readonly access: BucketAccess;
-  readonly #counts: RequestCounts;
-  readonly #breaker: Breaker;
-  readonly #isImpatient: boolean;
-  #store: Promise<S3Store> | null = null;
-  readonly #clock: Clock;
-  /** Of the last request. */
-  #failure: Failure | null = null;
-  /** The header `x-amz-id-2` of the last listing. */
-  hostId: string | undefined;
-
-  /** `isImpatient`: a request fails with its first error. */
-  constructor(clock: Clock, access: BucketAccess, counts: RequestCounts, { isImpatient = false }: { readonly isImpatient?: boolean } = {}) {
-    this.#clock = clock;
-    this.#isImpatient = isImpatient;
-    this.access = access;
-    this.#counts = counts;
-    this.#breaker = new Breaker(clock);
-  }
-
-  /** Several requests in a row have failed. Nobody should wait for one that is not needed. */
-  get isAway(): boolean {
-    return this.#breaker.problem !== null;
-  }
-
-  get problem(): CfsError | null {
-    return this.#failure?.error ?? null;
-  }
-
-  /**
-   * Repeats the last request if it has failed and is due, so that a problem ends with its cause
-   * also on a node that no program asks.
-   */
-  async recheck(): Promise<void> {
-    if (this.#failure === null || this.#clock.monotonicMs() < this.#failure.dueMs) return;
-    // Its result replaces the record.
-    this.#failure.dueMs = Infinity;
-    await this.#failure.repeat();
-  }
-
-  #failed(error: CfsError, repeat: Failure["repeat"]): CfsError {
-    this.#failure = { error, repeat, dueMs: this.#clock.monotonicMs() + recheckMs };
-    return error;
-  }
-
-  /** What lies directly below the prefix. */
-  list(prefix: string, token: string | null): Promise<KeyPage> {
-    return this.#list({ Prefix: textOfBytes(prefix), Delimiter: "/", MaxKeys: pageKeys, ContinuationToken: token ?? undefined });
-  }
-
-  /** The first keys at any depth. A store may give empty pages before its end. */
-  async firstKeys(prefix: string, count: number): Promise<KeyPage["objects"]> {
-    for (let token: string | undefined; ;) {
-      const page = await this.#list({ Prefix: textOfBytes(prefix), MaxKeys: count, ContinuationToken: token });
-      if (page.objects.length > 0 || page.token === null) return page.objects;
-      token = page.token;
-    }
-  }
-
-  #list(query: { Prefix: string; Delimiter?: string; MaxKeys: number; ContinuationToken: string | undefined }): Promise<KeyPage> {
-    return this.#send("listCount", async (client, Bucket) => {
-      const page = await client.listObjectsV2({ Bucket, ...query, EncodingType: "url" });
-      this.hostId = page.$metadata.extendedRequestId;
-      const token = page.IsTruncated === true ? page.NextContinuationToken : null;
-      // A web server answers with a page that parses as an empty listing.
-      if (page.IsTruncated === undefined && page.Name === undefined) throw new Error("its answer is no listing of S3");
-      if (token === undefined || token === "" || token === query.ContinuationToken) throw new Error("its listing does not go on");
-      return {
-        objects: (page.Contents ?? []).map((one) => ({
-          key: keyOf(page.EncodingType, one.Key),
-          ...factsOf(one.Size, one.ETag, one.LastModified),
-        })),
-        prefixes: (page.CommonPrefixes ?? []).map(({ Prefix }) => keyOf(page.EncodingType, Prefix)),
-        token,
-      };
-    });
-  }
-
-  /** Null only if the store says that there is no such object. */
-  head(key: string): Promise<ObjectFacts | null> {
-    return this.#send("headCount", async (client, Bucket) => {
-      try {
-        const { ContentLength, ETag, LastModified } = await client.headObject({ Bucket, Key: textOfBytes(key) });
-        return factsOf(ContentLength, ETag, LastModified);
-      } catch (reason) {
-        if (isMissing(reason)) return null;
-        throw reason;
-      }
-    });
-  }
-
-  /** Null if the key has another object by now, or none. */
-  async read(version: ObjectVersion, range: ByteRange): Promise<Uint8Array | null> {
-    const { key, etag, sizeBytes, versionId } = version;
-    const { offsetBytes, lengthBytes } = range;
-    const bounds = `${offsetBytes}-${offsetBytes + lengthBytes - 1}`;
-    const request = { Key: textOfBytes(key), Range: `bytes=${bounds}`, IfMatch: `"${etag}"`, VersionId: versionId };
-    const result = await this.#send("getCount", async (client, Bucket) => {
-      try {
-        const { Body, ContentLength, ContentRange, ETag } = await client.getObject({ Bucket, ...request });
-        const isRange = ContentRange === undefined ? lengthBytes === sizeBytes : ContentRange === `bytes ${bounds}/${sizeBytes}`;
-        if (etagOf(ETag) === etag && isRange && (ContentLength ?? lengthBytes) === lengthBytes)
-          return await bodyOf(Body as Readable, lengthBytes);
-        (Body as Readable).destroy();
-        if (ETag !== undefined && etagOf(ETag) !== etag) return null;
-        return new CfsError("IO", `the store has not answered with bytes ${bounds} of ${shownName(key)} and their ETag`, {
-          details: { next: "use a store that obeys Range, and no proxy that changes its answers" },
-        });
-      } catch (reason) {
-        if (isMissing(reason) || statusOf(reason) === 412 || statusOf(reason) === 416) return null;
-        if ((reason as Error).name !== "InvalidObjectState") throw reason;
-        return new CfsError("IO", `${shownName(key)} is archived`, { details: { next: "restore the object in the bucket" } });
-      }
-    });
-    if (result instanceof CfsError) throw this.#failed(result, () => this.read(version, range));
-    this.#counts.fetchedBytes += result?.length ?? 0;
-    return result;
-  }
-
-  /** Null if the bucket does not keep that version, or does not show its versions. */
-  versionIdOf({ key, etag, sizeBytes }: ObjectVersion): Promise<string | null> {
-    return this.#send("listCount", async (client, Bucket) => {
-      try {
-        // The versions of the key itself come first.
-        const page = await client.listObjectVersions({ Bucket, Prefix: textOfBytes(key), MaxKeys: pageKeys, EncodingType: "url" });
-        const found = page.Versions?.find(
-          (one) => keyOf(page.EncodingType, one.Key) === key && etagOf(one.ETag) === etag && one.Size === sizeBytes,
-        );
-        return found?.VersionId ?? null;
-      } catch (reason) {
-        if ([400, 403, 404, 405, 501].includes(statusOf(reason))) return null;
-        throw reason;
-      }
-    });
-  }
-
-  async #send<Result>(kind: keyof RequestCounts, call: Call<Result>): Promise<Result> {
-    const counted: Call<Result> = (...sent) => {
-      this.#counts[kind]++;
-      return call(...sent);
-    };
-    try {
-      const store = await this.#open();
-      const result = await (this.#isImpatient ? store.request(counted) : this.#breaker.run(() => store.request(counted)));
-      this.#failure = null;
-      return result;
-    } catch (reason) {
-      throw this.#failed(withOwnRights(CfsError.from(reason)), () => this.#send(kind, call));
-    }
-  }
-
-  #open(): Promise<S3Store> {
-    const { url, endpoint, region, profile } = this.access;
-    const options = { endpoint: endpoint || undefined, region: region || undefined, profile: profile || undefined, timeoutMs };
-    this.#store ??= S3Store.open({ url: `s3://${partsOfUrl(url).bucket}`, ...options });
-    return this.#store.catch((reason: unknown) => {
-      this.#store = null;
-      throw reason;
-    });
-  }
-
-  /** Requests that are under way fail. */
-  async close(): Promise<void> {
-    this.#breaker.close();
-    // A request has reported that failure.
-    (await this.#store?.catch(() => null))?.close();
-  }
+  return { listCount: 0, headCount: 0, getCount: 0, putCount: 0, deleteCount: 0, fetchedBytes: 0, sentBytes: 0 };
 }

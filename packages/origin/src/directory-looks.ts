@@ -7,8 +7,7 @@
 import { CfsError, isDefect, pause, RecentMap, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { isPassing } from "@cfs/engine";
-import { isUnlisted } from "@cfs/namespace";
-import { isUsableName } from "./keys.ts";
+import { hasWriteBack, isUnlisted, isUsableName } from "@cfs/namespace";
 import { checkName, Listing } from "./listing.ts";
 import type { ListingParts } from "./listing.ts";
 import { errorForPrograms } from "./origin-node.ts";
@@ -108,11 +107,20 @@ export class DirectoryLooks {
 
   #leftMs(directory: InodeNumber, refreshMs: number): number {
     const last = this.#last.get(directory);
-    if (last === undefined) return 0;
+    if (last === undefined) return this.#youthMs(directory, refreshMs);
     const { beganMs, endedMs, error } = last;
     if (error !== null) return endedMs + Math.min(refreshMs, retryMs) - this.#nowMs;
     const restMs = endedMs - beganMs > patienceMs ? restTimes * (endedMs - beganMs) : 0;
     return Math.max(beganMs + refreshMs, endedMs + restMs) - this.#nowMs;
+  }
+
+  /** A directory that a program has made begins as if it had been listed. */
+  #youthMs(directory: InodeNumber, refreshMs: number): number {
+    const { node } = this.#parts;
+    const inode = node.marked(directory)?.inode;
+    if (inode === undefined || !hasWriteBack(inode) || isUnlisted(inode)) return 0;
+    const ageMs = (node.parts.clock.wallTime().sec - inode.birthSec) * 1000;
+    return ageMs < 0 ? 0 : refreshMs - ageMs;
   }
 
   /** True when a listing has ended that began at `sinceMs` or later. Else ask again. */
@@ -148,7 +156,7 @@ export class DirectoryLooks {
     if (known !== undefined || this.#runs.size >= runsMax) return known ?? null;
     const { node } = this.#parts;
     const [advanced, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const listing = new Listing(this.#parts);
+    const listing = new Listing(this.#parts, async (below) => this.#run(below)?.ended);
     const run: Run = { listing, beganMs: this.#nowMs, advanced: advanced.promise, ended: ended.promise, hasAdvanced: false };
     const end = (error: CfsError | null): void => {
       run.error = error;

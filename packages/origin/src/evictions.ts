@@ -5,7 +5,7 @@
  * server sees the reads that mounts send to the drives, so an order by use would cost each a call.
  */
 import type { InodeNumber } from "@cfs/core";
-import { evictedBytesMax, originItemsMax, regionBytes, shardOf } from "@cfs/namespace";
+import { evictedBytesMax, isBacked, originItemsMax, regionBytes, shardOf } from "@cfs/namespace";
 import type { OriginRange } from "@cfs/namespace";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
@@ -28,10 +28,11 @@ export async function evictShare(node: OriginNode, id: number, share: number): P
     for (let count = 0; count < commandsMax && excessBytes() > 0; count++) {
       const change = { kind: "evict" as const, id, ranges: [] as OriginRange[], fills: [] as number[] };
       let leftBytes = excessBytes();
-      for (const { segment, ranges } of await state.origins.listFills(id, fillsPerCommand)) {
+      for (const { number, ranges } of await state.origins.listFills(id, fillsPerCommand)) {
+        if (ranges.some(({ ino }) => node.pinned.has(ino))) continue;
         if (leftBytes <= 0 || change.ranges.length + ranges.length > originItemsMax) break;
         change.ranges.push(...ranges);
-        change.fills.push(segment);
+        change.fills.push(number);
         for (const { lengthBytes } of ranges) leftBytes -= lengthBytes;
       }
       if (change.fills.length === 0) break;
@@ -51,7 +52,8 @@ export async function evictFiles(node: OriginNode, inos: readonly InodeNumber[])
   for (const ino of inos) {
     const found = node.marked(ino);
     const [index] = shards.ofInode(ino).state.findRegions(ino, { begin: 0, end: Infinity, countMax: 1, isBackward: false });
-    if (found === null || index === undefined || leftBytes <= 0 || ranges.length === originItemsMax) continue;
+    if (found === null || !isBacked(found.inode) || node.pinned.has(ino)) continue;
+    if (index === undefined || leftBytes <= 0 || ranges.length === originItemsMax) continue;
     ranges.push({ ino, offsetBytes: index * regionBytes, lengthBytes: evictedBytesMax });
     [id, leftBytes] = [found.mark.id, leftBytes - found.inode.allocatedBytes];
   }

@@ -6,8 +6,8 @@
  */
 import { CfsError, isDefect, RecentMap, shownName, withinMemory } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { live, originMarkOf, regionBytes } from "@cfs/namespace";
-import type { OriginMark, OriginRange, ReadableState } from "@cfs/namespace";
+import { isBacked, live, locate, originMarkOf, regionBytes } from "@cfs/namespace";
+import type { Inode, OriginMark, OriginRange, ReadableState } from "@cfs/namespace";
 import type { FileRange } from "@cfs/session/server";
 import { ByteBudget } from "@cfs/storage";
 import type { Fills } from "./fills.ts";
@@ -27,7 +27,8 @@ interface File {
   readonly mark: OriginMark;
   /** False for one that only a snapshot has. */
   readonly isLive: boolean;
-  /** Only for the turn in which the file was found. */
+  /** These two are only for the turn in which the file was found. */
+  readonly inode: Inode;
   readonly view: ReadableState;
 }
 
@@ -37,7 +38,6 @@ interface Block {
   readonly filled: Promise<boolean>;
 }
 
-/** A block is a region, so a file has all of it or nothing. */
 const blockBytes = regionBytes;
 /** The blocks of one request. */
 const spanMax = 8;
@@ -45,10 +45,18 @@ const aheadMax = 48;
 /** A file of up to so many blocks comes whole. */
 const wholeMax = 4;
 const versionsMax = 4_096;
+const warmStepBytes = 16 << 20;
+export const largeWarmsAtOnce = 4;
 
-const keyOf = ({ ino }: File, index: number): string => `${ino} ${index}`;
+const keyOf = ({ ino, mark }: File, index: number): string => `${ino} ${mark.serial} ${index}`;
 const blockCountOf = ({ sizeBytes }: File): number => Math.ceil(sizeBytes / blockBytes);
 const nothing = (): void => undefined;
+
+export function* warmStepsOf(files: readonly { readonly ino: InodeNumber; readonly sizeBytes: number }[]): Generator<OriginRange> {
+  for (const { ino, sizeBytes } of files)
+    for (let at = 0; at < sizeBytes; at += warmStepBytes)
+      yield { ino, offsetBytes: at, lengthBytes: Math.min(warmStepBytes, sizeBytes - at) };
+}
 
 export class Fetcher {
   readonly #parts: FetcherParts;
@@ -61,7 +69,7 @@ export class Fetcher {
   readonly #unfilled = new Map<string, Uint8Array>();
   #unfilledBytes = 0;
   /** Of files whose key has another object. Null: the bucket has not kept theirs. */
-  readonly #versionIds = new RecentMap<InodeNumber, string | null>(versionsMax);
+  readonly #versionIds = new RecentMap<string, string | null>(versionsMax);
 
   constructor(parts: FetcherParts) {
     this.#parts = parts;
@@ -70,17 +78,27 @@ export class Fetcher {
   #fileAt(ino: InodeNumber, cut: number): File {
     const view = this.#parts.node.parts.engine.shards.ofInode(ino).state.at(cut);
     const inode = view.inode(ino);
-    const mark = inode?.kind === "file" ? originMarkOf(view, inode) : null;
-    if (inode === null || mark === null) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
-    return { ino, sizeBytes: inode.sizeBytes, mark, isLive: cut === live, view };
+    const mark = inode?.kind === "file" && isBacked(inode) ? originMarkOf(view, inode) : null;
+    if (inode === null || mark === null) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer shows its object`);
+    return { ino, sizeBytes: inode.sizeBytes, mark, isLive: cut === live, inode, view };
+  }
+
+  /** Null unless the live file has the same bytes. After a rename it has them under another key. */
+  #liveMarkOf({ ino, mark }: File): OriginMark | null {
+    const found = this.#parts.node.marked(ino);
+    return found !== null && isBacked(found.inode) && found.mark.serial === mark.serial ? found.mark : null;
   }
 
   /** See `OriginHooks.read`. */
   async read({ ino, offsetBytes, lengthBytes }: OriginRange, cut: number): Promise<FileRange> {
     const { engine } = this.#parts.node.parts;
-    // An inode shows one version for all its life, so the live file has the same bytes.
-    if (cut !== live && this.#parts.node.marked(ino) !== null) return engine.reads.read(ino, offsetBytes, lengthBytes);
     const file = this.#fileAt(ino, cut);
+    if (cut !== live && this.#liveMarkOf(file) !== null) {
+      const range = await engine.reads.read(ino, offsetBytes, lengthBytes);
+      if (this.#liveMarkOf(file) !== null) return range;
+      range.release();
+      return engine.reads.read(ino, offsetBytes, lengthBytes, cut);
+    }
     const [first, end] = [Math.floor(offsetBytes / blockBytes), Math.ceil((offsetBytes + lengthBytes) / blockBytes)];
     if (blockCountOf(file) <= wholeMax) this.#request(file, 0, blockCountOf(file));
     else this.#request(file, first, end);
@@ -88,7 +106,7 @@ export class Fetcher {
     const parts = Array.from({ length: end - first }, async (_, at) => {
       const key = keyOf(file, first + at);
       const bytes = this.#unfilled.get(key) ?? (await this.#coming.get(key)?.bytes);
-      // A repair can leave a hole that is smaller than a block.
+      // The drives have lost a block that the file has.
       const whole = bytes ?? (await this.#get(file, first + at, first + at + 1));
       const beginBytes = (first + at) * blockBytes;
       return whole.subarray(Math.max(0, offsetBytes - beginBytes), offsetBytes + lengthBytes - beginBytes);
@@ -114,7 +132,8 @@ export class Fetcher {
 
   #isKnown(file: File, index: number): boolean {
     const key = keyOf(file, index);
-    return this.#coming.has(key) || this.#unfilled.has(key) || file.view.region(file.ino, index) !== null;
+    if (this.#coming.has(key) || this.#unfilled.has(key)) return true;
+    return locate(file.view, file.inode, index * blockBytes, blockBytes).every(({ source }) => source.kind !== "origin");
   }
 
   /** The runs of unknown blocks in [first, end), of at most `countMax` each. */
@@ -165,7 +184,9 @@ export class Fetcher {
       const fillings = blocks.map(async ({ key, bytes: fetched, filled, offsetBytes }, at) => {
         const bytes = span.subarray(at * blockBytes, (at + 1) * blockBytes);
         fetched.resolve(bytes);
-        const isFilled = file.isLive && (await fills.add(file.mark.id, { ino: file.ino, offsetBytes, lengthBytes: bytes.length, bytes }));
+        const isFilled =
+          file.isLive &&
+          (await fills.add(file.mark.id, { ino: file.ino, serial: file.mark.serial, offsetBytes, lengthBytes: bytes.length, bytes }));
         this.#coming.delete(key);
         if (!isFilled) this.#keepUnfilled(key, bytes);
         filled.resolve(isFilled);
@@ -189,16 +210,20 @@ export class Fetcher {
     );
   }
 
-  async #get({ ino, sizeBytes, mark, isLive }: File, first: number, end: number): Promise<Uint8Array> {
+  async #get(file: File, first: number, end: number): Promise<Uint8Array> {
+    const { ino, sizeBytes, mark, isLive } = file;
+    const version = `${ino} ${mark.etag}`;
     const range = { offsetBytes: first * blockBytes, lengthBytes: Math.min(end * blockBytes, sizeBytes) - first * blockBytes };
     const object = { key: mark.key, etag: mark.etag, sizeBytes };
     try {
       const bucket = await this.#parts.node.bucketOf(mark.id);
-      const known = this.#versionIds.get(ino);
+      const known = this.#versionIds.get(version);
       const bytes = await bucket.read({ ...object, versionId: known ?? undefined }, range);
       if (bytes !== null) return bytes;
+      const now = this.#liveMarkOf(file) ?? mark;
+      if (now.key !== mark.key || now.etag !== mark.etag) return await this.#get({ ...file, mark: now }, first, end);
       if (isLive) this.#parts.onChanged(ino);
-      const versionId = this.#versionIds.set(ino, known === undefined ? await bucket.versionIdOf(object) : null);
+      const versionId = this.#versionIds.set(version, known === undefined ? await bucket.versionIdOf(object) : null);
       const older = versionId === null ? null : await bucket.read({ ...object, versionId }, range);
       if (older !== null) return older;
     } catch (reason) {

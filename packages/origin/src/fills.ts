@@ -10,7 +10,7 @@ import type { OriginRange } from "@cfs/namespace";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
 
-export type FetchedRange = OriginRange & { readonly bytes: Uint8Array };
+export type FetchedRange = OriginRange & { readonly serial: number; readonly bytes: Uint8Array };
 
 interface Batch {
   readonly id: number;
@@ -78,11 +78,14 @@ export class Fills {
     if (this.#node.isClosed || !engine.shards.has(shard)) return false;
     try {
       engine.capacity.spend(Math.ceil(costBytes * engine.cost.writeFactor));
-      const { segment, extents } = await engine.work.writer.write(ranges.map(({ bytes, ...range }) => ({ ...range, views: [bytes] })));
-      const pieces = ranges.flatMap(({ ino, offsetBytes, lengthBytes }, at) => {
+      const { segment, extents } = await engine.work.writer.write(
+        ranges.map(({ ino, offsetBytes, lengthBytes, bytes }) => ({ ino, offsetBytes, lengthBytes, views: [bytes] })),
+      );
+      const pieces = ranges.flatMap(({ ino, serial, offsetBytes, lengthBytes }, at) => {
         let endBytes = offsetBytes;
         const own = (extents[at] ?? []).map((extent) => ({
           ino,
+          serial,
           offsetBytes: (endBytes += extent.lengthBytes) - extent.lengthBytes,
           ...extent,
         }));

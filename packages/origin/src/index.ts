@@ -1,4 +1,7 @@
 /** Directories that show a bucket, with the cluster as their cache. */
+export type { BucketWrites, ObjectVersion, OriginBucket, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
+export type { KeyPage } from "./keys.ts";
 export { originHandlers } from "./origin-handlers.ts";
 export { OriginHost } from "./origin-host.ts";
 export { overlaps } from "./settings.ts";
+export type { BucketAccess } from "./settings.ts";

@@ -3,10 +3,8 @@
  *
  * Invariant: a name is one part of a key, so no key leads out of its directory.
  */
-import { isUtf8 } from "node:buffer";
-import { isDraftName, isOldDraftName } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { fileSizeMax, nameError } from "@cfs/namespace";
+import { fileSizeMax, isUsableName } from "@cfs/namespace";
 import type { Moment } from "@cfs/namespace";
 
 export interface ObjectFacts {
@@ -49,17 +47,13 @@ export function decodeKey(encoded: string): string {
   );
 }
 
-/** Mounts give `.snapshots` their own meaning, and servers hide and delete drafts. */
-export function isUsableName(name: string): name is Name {
-  const isTaken = name === ".snapshots" || isDraftName(name) || isOldDraftName(name);
-  return !isTaken && nameError(name as Name) === null && isUtf8(Buffer.from(name, "latin1"));
+/** Without an ETag no read could tell one version from the next. */
+export function isUsableEtag(etag: string): boolean {
+  return /^[!#-~]+$/.test(etag) && etag.length <= etagBytesMax;
 }
 
-/** Without an ETag no read could tell one version from the next. */
 export function isUsableObject({ sizeBytes, etag }: ObjectFacts): boolean {
-  return (
-    Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 && sizeBytes <= fileSizeMax && /^[!#-~]+$/.test(etag) && etag.length <= etagBytesMax
-  );
+  return Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 && sizeBytes <= fileSizeMax && isUsableEtag(etag);
 }
 
 export function namesOf(prefix: string, { objects, prefixes }: KeyPage): NamePage {

@@ -7,10 +7,10 @@
  */
 import { CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { listDirectory, nameHash, originItemsMax, skippedKeysMax } from "@cfs/namespace";
+import { hasWriteBack, isExported, isOwnName, listDirectory, mayImport, nameHash, originItemsMax, skippedKeysMax } from "@cfs/namespace";
 import type { NamedDirent, OriginMark } from "@cfs/namespace";
 import type { OriginBucket } from "./bucket.ts";
-import type { DirectoryChanges, Owner } from "./directory-changes.ts";
+import type { DirectoryChanges, Importer } from "./directory-changes.ts";
 import { isUsableObject, namesOf } from "./keys.ts";
 import type { KeyPage, ListedFile } from "./keys.ts";
 import type { OriginNode } from "./origin-node.ts";
@@ -21,29 +21,44 @@ export interface ListingParts {
   readonly changes: DirectoryChanges;
 }
 
-interface Place {
+interface Place extends Disposable {
   readonly directory: InodeNumber;
   readonly mark: OriginMark;
   readonly bucket: OriginBucket;
-  readonly owner: Owner;
+  readonly owner: Importer;
 }
 
 const headsAtOnce = 16;
 /** So many hidden files get their name in the listing that removes their directory. */
 const hiddenMax = 1_000;
 
+/** Null if the bucket cannot tell what the directory has. */
 async function placeOf({ node }: ListingParts, directory: InodeNumber): Promise<Place | null> {
-  const mark = node.marked(directory)?.mark;
-  if (mark === undefined) return null;
-  const owner = await node.settingOf(mark.id);
-  if (owner.isRemoving) throw new CfsError("IO", "the origin of this directory is being removed");
-  return { directory, mark, owner, bucket: await node.bucketOf(mark.id) };
+  const id = node.marked(directory)?.mark.id;
+  if (id === undefined) return null;
+  const [{ uid, gid, isRemoving }, bucket] = [await node.settingOf(id), await node.bucketOf(id)];
+  if (isRemoving) throw new CfsError("IO", "the origin of this directory is being removed");
+  const { shards } = node.parts.engine;
+  const { inode, mark } = node.marked(directory) ?? {};
+  if (inode === undefined || mark === undefined || !mayImport(shards.ofInode(directory).state, inode)) return null;
+  const fence = node.fences.open(mark);
+  const mayChange = (name: Name): boolean => {
+    const [now, { state }] = [node.marked(directory), shards.ofInode(directory)];
+    return now?.mark.key === mark.key && !fence.names.has(name) && mayImport(state, now.inode) && !isOwnName(state, now.inode, name);
+  };
+  return {
+    directory,
+    mark,
+    bucket,
+    owner: { uid, gid, ...(hasWriteBack(inode) && { mayChange }) },
+    [Symbol.dispose]: fence[Symbol.dispose],
+  };
 }
 
 /** Asks the bucket for one name, and lets the directory follow. */
 export async function checkName(parts: ListingParts, directory: InodeNumber, name: Name): Promise<void> {
-  const place = await placeOf(parts, directory);
-  if (place === null) return;
+  using place = await placeOf(parts, directory);
+  if (place === null || place.owner.mayChange?.(name) === false) return;
   const { mark, bucket, owner } = place;
   const old = parts.node.parts.engine.shards.ofInode(directory).state.dirent(directory, name);
   const [object, below] = await Promise.all([bucket.head(mark.key + name), bucket.firstKeys(`${mark.key}${name}/`, 1)]);
@@ -55,14 +70,17 @@ export async function checkName(parts: ListingParts, directory: InodeNumber, nam
 
 export class Listing {
   readonly #parts: ListingParts;
+  /** Lists a directory below this one. */
+  readonly #listBelow: (directory: InodeNumber) => Promise<void>;
   readonly #seen = new SeenNames();
   readonly #skipped = { count: 0, keys: [] as string[] };
   readonly #hidden: ListedFile[] = [];
   /** The directory has been cleared meanwhile, so this listing proves nothing. */
   isVoid = false;
 
-  constructor(parts: ListingParts) {
+  constructor(parts: ListingParts, listBelow: (directory: InodeNumber) => Promise<void>) {
     this.#parts = parts;
+    this.#listBelow = listBelow;
   }
 
   /** `onPage` hears of each page that is not the last one. */
@@ -70,7 +88,7 @@ export class Listing {
     const { node, changes } = this.#parts;
     const { team } = node.parts.engine.shards;
     const hadNames = (node.marked(directory)?.inode.entryCount ?? 0) > 0;
-    const place = await placeOf(this.#parts, directory);
+    using place = await placeOf(this.#parts, directory);
     if (place === null) return;
     const { mark, bucket, owner } = place;
     for (let coming: Promise<KeyPage> | null = bucket.list(mark.key, null); coming !== null;) {
@@ -92,6 +110,9 @@ export class Listing {
   async #takePage({ directory, mark, owner }: Place, page: KeyPage, hadNames: boolean): Promise<void> {
     const names = namesOf(mark.key, page);
     for (const key of names.skipped) this.#skip(key);
+    if (owner.mayChange !== undefined)
+      for (const name of [...names.directories, ...names.files.map((file) => file.name)])
+        if (!isExported(name)) this.#skip(mark.key + name);
     // An earlier page has brought such a file. The next listing counts one that was there before.
     const { state } = this.#parts.node.parts.engine.shards.ofInode(directory);
     if (!hadNames) for (const name of names.directories) if (state.dirent(directory, name)?.kind === "file") this.#skip(mark.key + name);
@@ -116,7 +137,7 @@ export class Listing {
       if (last === undefined) return;
       const gone: NamedDirent[] = [];
       await inParallel(
-        entries.filter((entry) => !this.#seen.has(hashOf(entry))),
+        entries.filter((entry) => !this.#seen.has(hashOf(entry)) && owner.mayChange?.(entry.name) !== false),
         headsAtOnce,
         async (entry) => {
           const key = mark.key + entry.name;
@@ -130,9 +151,17 @@ export class Listing {
         [],
         owner,
       );
-      for (const entry of gone.filter(({ kind }) => kind === "directory")) await changes.removeTree(directory, entry);
+      for (const entry of gone.filter(({ kind }) => kind === "directory")) await this.#removeDirectory(directory, entry, owner);
       cookie = last.cookie;
     }
+  }
+
+  /** With write-back it may have files that the bucket lacks. Its own listing leaves those. */
+  async #removeDirectory(parent: InodeNumber, entry: NamedDirent, { mayChange }: Importer): Promise<void> {
+    const { changes, node } = this.#parts;
+    if (mayChange === undefined) return changes.removeTree(parent, entry);
+    if ((node.marked(entry.ino)?.inode.entryCount ?? 0) > 0) await this.#listBelow(entry.ino);
+    await changes.unlink(parent, entry, () => mayChange(entry.name));
   }
 }
 

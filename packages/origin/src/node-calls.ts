@@ -4,66 +4,91 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { noOriginSums, shardOf } from "@cfs/namespace";
 import type { OriginMark, OriginRange, OriginSums } from "@cfs/namespace";
-import { newCounts, OriginBucket } from "./bucket.ts";
+import { newCounts } from "./bucket.ts";
 import type { RequestCounts } from "./bucket.ts";
-import type { DirectoryChanges, Owner } from "./directory-changes.ts";
-import type { DirectoryLooks } from "./directory-looks.ts";
+import type { Owner } from "./directory-changes.ts";
 import { evictFiles, evictShare } from "./evictions.ts";
 import type { Fetcher } from "./fetcher.ts";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
 import { probe } from "./probe.ts";
 import type { BucketAccess } from "./settings.ts";
+import { listConflicts } from "./write-back/conflicts.ts";
+import type { Conflict } from "./write-back/conflicts.ts";
+import type { WriteBackParts } from "./write-back/errand.ts";
+import { probeWrites } from "./write-back/probe.ts";
+import { purge, Sender } from "./write-back/sender.ts";
+import type { FlushStep, SenderFigures } from "./write-back/sender.ts";
 
 export interface NodeReport {
-  readonly sums: OriginSums & RequestCounts;
+  readonly sums: OriginSums & RequestCounts & SenderFigures;
   /** Empty without one. */
   readonly problem: string;
 }
 
 export interface NodeCalls {
-  /** For all origins, in their order. The node forgets any other. */
+  /** For all origins, in their order. The node forgets any other, and sends what waits. */
   originReports(ids: readonly number[]): NodeReport[];
   originSkipped(id: number): Promise<string[]>;
   originMark(ino: InodeNumber): OriginMark | null;
-  /** Null if this node can list and read it. A call would lose the next step of an error. */
-  originProbe(access: BucketAccess): Promise<Pick<CfsError, "code" | "text" | "details"> | null>;
+  /** Null if this node can use it. A call would lose the next step of an error. */
+  originProbe(access: BucketAccess, hasWriteBack: boolean): Promise<Pick<CfsError, "code" | "text" | "details"> | null>;
   originMake(parent: InodeNumber, name: Name, owner: Owner): Promise<void>;
-  originMarkTop(directory: InodeNumber, mark: OriginMark | null): Promise<void>;
+  originMarkTop(directory: InodeNumber, mark: OriginMark | null, hasWriteBack: boolean): Promise<void>;
   originLook(ino: InodeNumber, name: Name | null): Promise<number | null>;
   /** Begins with null. The result is the argument of the next call, and null at the end. */
   originRefresh(directory: InodeNumber, sinceMs: number | null): Promise<number | null>;
   originWarm(range: OriginRange): Promise<void>;
   originEvictShare(id: number, share: number): Promise<number>;
   originEvictFiles(inos: readonly InodeNumber[]): Promise<number | null>;
+  originFlush(id: number, serial: number | null): Promise<FlushStep>;
+  originConflicts(top: InodeNumber): Promise<Conflict[]>;
+  originPurge(id: number): Promise<void>;
 }
 
-export interface NodeCallsParts {
-  readonly node: OriginNode;
-  readonly changes: DirectoryChanges;
-  readonly looks: DirectoryLooks;
+export interface NodeCallsParts extends WriteBackParts {
   readonly fetcher: Fetcher;
 }
 
 export const shownKeysMax = 100;
 
-function reportOf(node: OriginNode, id: number): NodeReport {
+function reportOf(node: OriginNode, id: number, sender: Sender | null): NodeReport {
   const stored = sumOf([noOriginSums, ...node.parts.engine.shards.list.map(({ state }) => state.origins.sums(id))]);
-  const error = node.openBucket(id)?.problem ?? null;
+  const error = sender?.problem ?? node.openBucket(id)?.problem ?? null;
   const next = error?.details["next"];
   return {
-    sums: { ...stored, ...node.countsOf(id) },
+    sums: { ...stored, ...node.countsOf(id), ...(sender?.figures ?? { lagMs: 0, conflictCount: 0 }) },
     problem: error === null ? "" : next === undefined ? error.text : `${error.text}; ${next}`,
   };
 }
 
-export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): NodeCalls {
+async function errorOfProbe(node: OriginNode, access: BucketAccess, hasWriteBack: boolean): ReturnType<NodeCalls["originProbe"]> {
+  const bucket = node.newBucket(access, newCounts(), true);
+  try {
+    await probe(bucket, node.parts.clusterId, hasWriteBack);
+    if (hasWriteBack) await probeWrites(bucket, node.newToken());
+    return null;
+  } catch (reason) {
+    if (isDefect(reason)) throw reason;
+    const { code, text, details } = CfsError.from(reason);
+    return { code, text, details };
+  } finally {
+    await bucket.close();
+  }
+}
+
+export function nodeCalls(parts: NodeCallsParts): NodeCalls {
+  const { node, changes, looks, fetcher } = parts;
   const { engine, clock } = node.parts;
+  const senders = new Map<number, Sender>();
+  const senderOf = (id: number): Sender => senders.get(id) ?? (senders.set(id, new Sender(parts, id)).get(id) as Sender);
   return {
     originReports: (ids) => {
       node.keepOnly(ids);
       node.recheckBuckets();
-      return ids.map((id) => reportOf(node, id));
+      for (const id of senders.keys()) if (!ids.includes(id)) senders.delete(id);
+      for (const { id, writer } of node.settings) if (writer !== undefined && ids.includes(id)) senderOf(id).wake();
+      return ids.map((id) => reportOf(node, id, senders.get(id) ?? null));
     },
     originSkipped: async (id) => {
       const keys: string[] = [];
@@ -73,25 +98,18 @@ export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): No
       return keys.slice(0, shownKeysMax);
     },
     originMark: (ino) => node.marked(ino)?.mark ?? null,
-    originProbe: async (access) => {
-      const bucket = new OriginBucket(clock, access, newCounts(), { isImpatient: true });
-      try {
-        await probe(bucket, node.parts.clusterId);
-        return null;
-      } catch (reason) {
-        if (isDefect(reason)) throw reason;
-        const { code, text, details } = CfsError.from(reason);
-        return { code, text, details };
-      } finally {
-        await bucket.close();
-      }
-    },
+    originProbe: (...what) => errorOfProbe(node, ...what),
     originMake: (parent, name, owner) => changes.makeDirectories(parent, [name], owner),
-    originMarkTop: (directory, mark) =>
+    originMarkTop: (directory, mark, hasWriteBack) =>
       engine.keep.leases.during([directory], async (_open, shards) => {
         // The call may come twice.
         if ((node.marked(directory)?.mark.id ?? null) === (mark?.id ?? null)) return;
-        await changeOriginIn(shards, shardOf(directory, shards.count), { kind: "top", directory, mark });
+        await changeOriginIn(shards, shardOf(directory, shards.count), {
+          kind: "top",
+          directory,
+          mark,
+          ...(hasWriteBack && { hasWriteBack }),
+        });
       }),
     originLook: (ino, name) => looks.look(ino, name),
     originRefresh: async (directory, given) => {
@@ -101,5 +119,8 @@ export function nodeCalls({ node, changes, looks, fetcher }: NodeCallsParts): No
     originWarm: (range) => fetcher.warm(range),
     originEvictShare: (id, share) => evictShare(node, id, share),
     originEvictFiles: (inos) => evictFiles(node, inos),
+    originFlush: (id, serial) => senderOf(id).flush(serial),
+    originConflicts: (top) => listConflicts(engine.shards.ofInode(top).state, top),
+    originPurge: (id) => purge(parts, id),
   };
 }

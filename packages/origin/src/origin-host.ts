@@ -5,7 +5,9 @@
  */
 import type { OriginInfo } from "@cfs/api";
 import type { InodeNumber } from "@cfs/core";
+import { withinMemory } from "@cfs/core";
 import type { CallsOf, Worker } from "@cfs/engine";
+import { ByteBudget } from "@cfs/storage";
 import { DirectoryChanges } from "./directory-changes.ts";
 import { DirectoryLooks } from "./directory-looks.ts";
 import { Fetcher } from "./fetcher.ts";
@@ -15,6 +17,7 @@ import type { NodeCalls } from "./node-calls.ts";
 import { infoOf, OriginKeeper } from "./origin-keeper.ts";
 import { OriginNode } from "./origin-node.ts";
 import type { OriginParts } from "./origin-node.ts";
+import { Claims } from "./write-back/claims.ts";
 
 const stepMs = 1_000;
 
@@ -34,9 +37,13 @@ export class OriginHost {
     const looks = (this.#looks = new DirectoryLooks({ node, changes }));
     const fills = (this.#fills = new Fills(node));
     const fetcher = new Fetcher({ node, fills, onChanged: (ino) => this.#follow(ino) });
-    this.callsOf = engine.shards.offer(nodeCalls({ node, changes, looks, fetcher }));
+    const [claims, budget] = [new Claims(node, fetcher), new ByteBudget(Math.max(16 << 20, withinMemory(256 << 20, 1 / 12)))];
+    this.callsOf = engine.shards.offer(nodeCalls({ node, changes, looks, fetcher, claims, budget, copies: new Set() }));
     this.keeper = new OriginKeeper(node, this.callsOf);
-    engine.origin = { read: (range, cut) => fetcher.read(range, cut), look: (ino, name) => looks.look(ino, name) };
+    engine.origin = {
+      read: (range, cut) => fetcher.read(range, cut),
+      look: (ino, name, isForWrite) => (isForWrite === true ? claims.ask(ino) : looks.look(ino, name)),
+    };
     engine.shards.onRoster(() => this.wake());
   }
 
@@ -49,7 +56,7 @@ export class OriginHost {
   wake(): void {
     const { workers, shards } = this.node.parts.engine;
     if (this.node.isClosed || !shards.team.isCoordinator || this.node.settings.length === 0) return;
-    const task = "keeps the cached bytes of origins within their size and the free space";
+    const task = "keeps the cached bytes of origins within their size and the free space, and starts write-back";
     this.#worker ??= workers.add({ name: "origins", task, intervalMs: stepMs, step: () => this.keeper.step() });
     this.#worker.resume();
   }

@@ -1,8 +1,9 @@
-/** The long admin calls: refresh, warm up, evict and remove. Each can be repeated. */
+/** The long admin calls: refresh, warm up and evict. Each can be repeated. */
 import { CfsError, formatBytes, inParallel, shownName, unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isUnlisted, live } from "@cfs/namespace";
 import type { OriginRange } from "@cfs/namespace";
+import { largeWarmsAtOnce, warmStepsOf } from "./fetcher.ts";
 import type { OriginHost } from "./origin-host.ts";
 import { awaitLook, walk } from "./origin-paths.ts";
 import type { Target, Visitor } from "./origin-paths.ts";
@@ -12,11 +13,8 @@ export interface Job {
   readonly progress: { phase: string; doneBytes: number; totalBytes: number; fileCount: number; readonly findings: string[] };
 }
 
-const warmStepBytes = 16 << 20;
 /** Of one directory. Small files need many, because each waits for its fill. */
 const warmsAtOnce = 128;
-const largeWarmsAtOnce = 4;
-const attemptsMax = 100;
 
 async function isListed(host: OriginHost, directory: InodeNumber): Promise<boolean> {
   const inode = await host.node.parts.engine.views.inode(live, directory);
@@ -41,12 +39,6 @@ export async function refresh(host: OriginHost, { signal, progress }: Job, targe
     return true;
   };
   await walk(host, target, { signal, enter, take: async (files) => void (progress.fileCount += files.length) });
-}
-
-function* stepsOf(files: readonly { readonly ino: InodeNumber; readonly sizeBytes: number }[]): Generator<OriginRange> {
-  for (const { ino, sizeBytes } of files)
-    for (let at = 0; at < sizeBytes; at += warmStepBytes)
-      yield { ino, offsetBytes: at, lengthBytes: Math.min(warmStepBytes, sizeBytes - at) };
 }
 
 export async function warmUp(host: OriginHost, { signal, progress }: Job, target: Target): Promise<void> {
@@ -76,8 +68,8 @@ export async function warmUp(host: OriginHost, { signal, progress }: Job, target
   };
   const fetch: Visitor["take"] = async (inos) => {
     const { small = [], large = [] } = Object.groupBy(await sized(inos), ({ sizeBytes }) => (sizeBytes < 1 << 20 ? "small" : "large"));
-    await inParallel(stepsOf(small), warmsAtOnce, warm);
-    await inParallel(stepsOf(large), largeWarmsAtOnce, warm);
+    await inParallel(warmStepsOf(small), warmsAtOnce, warm);
+    await inParallel(warmStepsOf(large), largeWarmsAtOnce, warm);
     progress.fileCount += inos.length;
   };
   await walk(host, target, { signal, enter: async () => true, take: fetch });
@@ -98,31 +90,4 @@ export function evict(host: OriginHost, { signal, progress }: Job, target: Targe
     progress.fileCount += inos.length;
   };
   return walk(host, target, { signal, enter: async () => true, take });
-}
-
-/** `doneBytes` is what had been fetched, and `totalBytes` the size of all listed files. */
-export async function remove(host: OriginHost, { signal, progress }: Job, { ino, path, setting }: Target): Promise<void> {
-  const { keeper, changes, callsOf } = host;
-  if (ino !== setting.root)
-    throw new CfsError("INVALID", `${shownName(path)} lies inside an origin`, {
-      details: { next: "name its top; see: cfs admin origin status" },
-    });
-  const sums = (await keeper.gather()).find((report) => report.setting.id === setting.id)?.sums;
-  progress.phase = "removing";
-  await keeper.turns.run(async () => {
-    const present = host.node.settings.find(({ id }) => id === setting.id);
-    if (present !== undefined) await keeper.store(present.id, { ...present, isRemoving: true });
-  });
-  // A server that has not heard of the removal yet may still list.
-  for (let attempt = 1; ; attempt++) {
-    await changes.clear(ino, { signal, onFiles: (count) => (progress.fileCount += count) });
-    const unmark = (): Promise<boolean> =>
-      callsOf
-        .ofInode(ino)
-        .originMarkTop(ino, null)
-        .then(() => true);
-    if (await unless(attempt < attemptsMax ? ["NOT_EMPTY"] : [], unmark)) break;
-  }
-  await keeper.turns.run(() => keeper.forget(setting.id));
-  Object.assign(progress, { doneBytes: sums?.cachedBytes ?? 0, totalBytes: sums?.sizeBytes ?? 0 });
 }

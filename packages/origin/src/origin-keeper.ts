@@ -56,6 +56,7 @@ export class OriginKeeper {
       // A damaged sum must not keep the origin for ever.
       if (this.#queuedBytes(id) >= before) break;
     }
+    await this.#callsOf.everywhere((calls) => calls.originPurge(id));
     await this.store(id, null);
     await this.gather();
   }
@@ -116,7 +117,7 @@ export class OriginKeeper {
 }
 
 export function infoOf({ setting, sums, problem }: OriginReport): OriginInfo {
-  const { id: _id, root: _root, path, ...options } = setting;
-  const { sizeBytes: listedBytes, queuedBytes: _queued, ...figures } = sums;
-  return { path: shownName(path), ...options, ...figures, listedBytes, skippedKeys: [], problem };
+  const { id: _id, root: _root, path, writer, ...options } = setting;
+  const { sizeBytes: listedBytes, queuedBytes: _queued, recordCount: _records, serial: _serial, voidSerial: _void, ...figures } = sums;
+  return { path: shownName(path), ...options, hasWriteBack: writer !== undefined, ...figures, listedBytes, skippedKeys: [], problem };
 }

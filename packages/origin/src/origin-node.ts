@@ -5,16 +5,22 @@ import { isPassing } from "@cfs/engine";
 import type { CallsOf, Ports, Shards } from "@cfs/engine";
 import { originMarkOf } from "@cfs/namespace";
 import type { Inode, OriginChange, OriginMark } from "@cfs/namespace";
-import { newCounts, OriginBucket } from "./bucket.ts";
-import type { RequestCounts } from "./bucket.ts";
+import { newCounts } from "./bucket.ts";
+import type { OpenBucket, OriginBucket, RequestCounts } from "./bucket.ts";
+import { Fences } from "./fences.ts";
+import { S3Bucket } from "./s3-bucket.ts";
 import { decodeSettings } from "./settings.ts";
 import type { BucketAccess, BucketAddress, OriginSetting } from "./settings.ts";
 
 export interface OriginParts {
-  readonly engine: Ports<"shards" | "origin" | "views" | "keep" | "sharing" | "reads" | "work" | "capacity" | "cost" | "workers">;
+  readonly engine: Ports<
+    "shards" | "origin" | "views" | "keep" | "sharing" | "reads" | "work" | "capacity" | "cost" | "workers" | "snapshots"
+  >;
   readonly clusterId: string;
   /** The bucket of the S3 tier. Only the coordinator asks. */
   readonly tier: () => BucketAddress | null;
+  /** Default: a store with the API of S3. */
+  readonly openBucket?: OpenBucket;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -42,6 +48,9 @@ export function errorForPrograms(reason: unknown): CfsError {
 
 export class OriginNode {
   readonly parts: OriginParts;
+  /** No eviction drops bytes of these files, because they are about to become local. */
+  readonly pinned: Set<InodeNumber> = new Set();
+  readonly fences: Fences = new Fences();
   readonly #callsOf: CallsOf<{ originSettings(): readonly OriginSetting[] }>;
   readonly #buckets = new Map<number, OriginBucket>();
   readonly #counts = new Map<number, RequestCounts>();
@@ -79,9 +88,24 @@ export class OriginNode {
     const open = this.#buckets.get(id);
     if (open !== undefined && accessFields.every((field) => open.access[field] === setting[field])) return open;
     if (open !== undefined) this.own(open.close());
-    const bucket = new OriginBucket(this.parts.clock, setting, this.countsOf(id));
+    const bucket = this.newBucket(setting, this.countsOf(id), false);
     this.#buckets.set(id, bucket);
     return bucket;
+  }
+
+  newBucket(...what: Parameters<OpenBucket>): OriginBucket {
+    return this.parts.openBucket?.(...what) ?? new S3Bucket(this.parts.clock, ...what);
+  }
+
+  /** 96 random bits. */
+  newToken(): string {
+    return [0, 1, 2]
+      .map(() =>
+        Math.floor(this.parts.random.next() * 2 ** 32)
+          .toString(16)
+          .padStart(8, "0"),
+      )
+      .join("");
   }
 
   /** Undefined before its first request. */

@@ -1,13 +1,14 @@
 /** Shows that a server can use a bucket, with one listing and one byte of an object. */
 import { CfsError, gatewayHostId, shownName, shownText } from "@cfs/core";
+import { isUsableName } from "@cfs/namespace";
 import type { OriginBucket } from "./bucket.ts";
-import { isUsableName, isUsableObject } from "./keys.ts";
+import { isUsableObject } from "./keys.ts";
 import { partsOfUrl } from "./settings.ts";
 
 /** Some of the first keys may be empty, or stand for folders. */
 const sampleKeys = 100;
 
-export async function probe(bucket: OriginBucket, clusterId: string): Promise<void> {
+export async function probe(bucket: OriginBucket, clusterId: string, mayBeEmpty: boolean): Promise<void> {
   const { url } = bucket.access;
   const { prefix } = partsOfUrl(url);
   const objects = await bucket.firstKeys(prefix, sampleKeys);
@@ -16,7 +17,7 @@ export async function probe(bucket: OriginBucket, clusterId: string): Promise<vo
     throw new CfsError("INVALID", `${shownText(url)} is served by an S3 gateway of this very cluster`, {
       details: { next: "its objects are files here already; use their directory, or a link to it" },
     });
-  if (objects.length === 0 && prefix !== "")
+  if (objects.length === 0 && prefix !== "" && !mayBeEmpty)
     throw new CfsError("NOT_FOUND", `no key begins with ${shownText(url)}/`, {
       details: { next: "check the prefix, which must name a folder; or put a first object there" },
     });

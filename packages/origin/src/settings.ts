@@ -1,7 +1,8 @@
 /** The settings of all origins. The first shard stores them as JSON, without any credentials. */
 import { CfsError, shownText } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { bytesOfText, isUsableName } from "./keys.ts";
+import { isUsableName } from "@cfs/namespace";
+import { bytesOfText } from "./keys.ts";
 
 export interface BucketAddress {
   /** s3://BUCKET or s3://BUCKET/PREFIX, without a final slash. */
@@ -28,6 +29,10 @@ export interface OriginSetting extends BucketAccess {
   readonly uid: number;
   readonly gid: number;
   readonly isRemoving: boolean;
+  /**
+   * With write-back: the id of the cluster that may write. One restored from the tier has another.
+   */
+  readonly writer?: string;
 }
 
 export const originsMax = 256;

@@ -134,7 +134,7 @@ export abstract class VfsAssembly {
     const ranged = (this.ranged = new RangedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
     const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors, conflicts: () => this.conflicts };
     const content = new FileContent(
-      { ...parts, ...kernel, reader, state, commands, attempts, runs, ranged, space, leases, locks, seals, quotas, lazyAtimes },
+      { ...parts, ...kernel, reader, state, commands, attempts, runs, ranged, space, leases, locks, seals, quotas, lazyAtimes, origins },
       options,
     );
     const rootFiles = new RootFiles({ remote, clock });

@@ -13,8 +13,9 @@ function viewedOrigin(origin: OriginInfo): OriginInfo {
 }
 
 /** The reply has the URL that the server has accepted, which cannot have credentials. */
-function addedText({ path, endpoint, refreshMs, sizeBytes }: OriginAddRequest, { url }: OriginInfo): string {
+function addedText({ path, endpoint, refreshMs, sizeBytes }: OriginAddRequest, { url, hasWriteBack }: OriginInfo): string {
   return withParts(`set the origin of ${path} to ${url}`, [
+    hasWriteBack ? "write-back" : "",
     endpoint && `endpoint ${publicPart(endpoint)}`,
     setting("refresh", refreshMs, time),
     setting("size", sizeBytes, formatBytes),
@@ -32,5 +33,11 @@ export const originCalls: CallsAbout<"origin"> = {
   },
   originRefresh: { role: "operator", isJob: true, audit: null },
   originEvict: { role: "operator", isJob: true, audit: "evict origin", event: ({ path }) => `dropped the cached bytes of ${path}` },
-  originRemove: { role: "admin", audit: "remove origin", event: ({ path }) => `removed the origin of ${path}` },
+  originFlush: { role: "operator", isJob: true, audit: null },
+  originConflicts: { role: "operator", ...reading },
+  originRemove: {
+    role: "admin",
+    audit: "remove origin",
+    event: ({ path, force }) => `removed the origin of ${path}${force ? ", with all that its bucket lacked" : ""}`,
+  },
 };

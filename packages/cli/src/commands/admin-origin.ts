@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
-import { fetchedText, printOrigin, printOrigins } from "../admin/origin-status.ts";
+import { dirtyText, fetchedText, printConflicts, printOrigin, printOrigins } from "../admin/origin-status.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import type { ClusterPath } from "../input/cluster-path.ts";
@@ -18,7 +18,7 @@ import type { Ui } from "../output/output.ts";
 import type { PhaseStep } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { endpointOption } from "../tier/tier-key.ts";
-import { followSteps } from "../tier/tier-progress.ts";
+import { followSteps, runTierWork } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
 
 interface AddFlags extends ServerFlags {
@@ -28,6 +28,12 @@ interface AddFlags extends ServerFlags {
   readonly refresh?: number;
   readonly size?: number;
   readonly owner?: string;
+  readonly writeBack?: true;
+}
+
+interface RemoveFlags extends ServerFlags {
+  readonly yes?: true;
+  readonly force?: true;
 }
 
 interface Place extends ClusterPath {
@@ -61,7 +67,16 @@ async function runAdd(text: string, url: string, flags: AddFlags, ui: Ui): Promi
   const owner = flags.owner === undefined ? {} : await ownerOf(flags.owner, ui.signal);
   const { server, path } = await clusterPath(text, flags.server);
   const limits = { ...(refreshMs !== undefined && { refreshMs }), ...(sizeBytes !== undefined && { sizeBytes }) };
-  const request: OriginAddRequest = { path, url, endpoint, region, profile, ...limits, ...owner };
+  const request: OriginAddRequest = {
+    path,
+    url,
+    endpoint,
+    region,
+    profile,
+    ...limits,
+    ...owner,
+    ...(flags.writeBack && { hasWriteBack: true }),
+  };
   const origin = await insist(() => withAdmin(server, ui, (admin) => admin.originAdd(request)));
   ui.result(origin, () => printOrigin(origin, ui));
 }
@@ -69,9 +84,10 @@ async function runAdd(text: string, url: string, flags: AddFlags, ui: Ui): Promi
 function addCommand(ui: Ui): Command {
   return newCommand({
     name: "add",
-    description: "show a bucket in a new or empty directory, read-only; or change the options of an origin",
+    description: "show a bucket in a new or empty directory; or change the options of an origin",
     examples: [
       ["cfs admin origin add /data s3://datasets/imagenet", "each server needs the AWS credentials"],
+      ["cfs admin origin add /results s3://lab/results --write-back", "programs can write, and the bucket gets their files"],
       ["cfs admin origin add /logs s3://logs --s3-endpoint http://minio:9000", "another store than AWS"],
       ["cfs admin origin add /data s3://datasets/imagenet --size 2T", "again: the other options stay"],
     ],
@@ -79,6 +95,10 @@ function addCommand(ui: Ui): Command {
     .argument("<path>", clusterPathHelp)
     .argument("<url>", "s3://BUCKET or s3://BUCKET/PREFIX")
     .addOption(endpointOption())
+    .option(
+      "--write-back",
+      "programs can change the directory, and the servers send that to the bucket; it cannot change later (default: read-only)",
+    )
     .option("--region <name>", "the region of the bucket (at first: that of each server)")
     .option("--profile <name>", "a profile in ~/.aws of each server (at first: their usual credentials)")
     .option(
@@ -94,9 +114,9 @@ function addCommand(ui: Ui): Command {
 function statusCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "status",
-    description: "show what is listed and cached, the requests to the bucket, and its problem",
+    description: "show what is listed, cached and dirty, the requests to the bucket, and its problem",
     examples: [
-      ["cfs admin origin status", "all origins; the exit code is 3 if one has a problem"],
+      ["cfs admin origin status", "all origins; the exit code is 3 if one has a problem or a conflict"],
       ["cfs admin origin status /data", "also names the keys that it does not show"],
     ],
   })
@@ -104,7 +124,7 @@ function statusCommand(ui: Ui, ended: Ended): Command {
     .action(async (text: string | undefined, { server }: ServerFlags) => {
       const origins = await originsAt(text === undefined ? { server, path: "" } : await clusterPath(text, server), ui);
       ui.result({ origins }, () => printOrigins(origins, ui));
-      if (origins.some(({ problem }) => problem !== "")) ended.exitCode = exitCodes.unhealthy;
+      if (origins.some(({ problem, conflictCount }) => problem !== "" || conflictCount > 0)) ended.exitCode = exitCodes.unhealthy;
     });
 }
 
@@ -145,7 +165,36 @@ function evictCommand(ui: Ui): Command {
     });
 }
 
-async function runRemove(text: string, flags: ServerFlags & { readonly yes?: true }, ui: Ui): Promise<void> {
+function flushCommand(ui: Ui, ended: Ended): Command {
+  return newCommand({
+    name: "flush",
+    description: "wait until the bucket has all that programs have written to an origin so far",
+    examples: [["cfs admin origin flush /results", "the exit code is 3 if the origin has conflicts"]],
+  })
+    .argument("<path>", clusterPathHelp)
+    .action(async (text: string, flags: ServerFlags) => {
+      const { server, path, origin } = await placeOf(text, flags.server, ui);
+      const summary = ({ fileCount, doneBytes, findings }: TierProgress): string =>
+        `${counted(fileCount, "change")} with ${formatBytes(doneBytes)} had waited; ${origin.url} has all ${findings.length > 0 ? "the rest " : ""}of ${origin.path}`;
+      await runTierWork(server, { steps: (admin) => admin.originFlush({ path }), summary }, ui, ended);
+    });
+}
+
+function conflictsCommand(ui: Ui): Command {
+  return newCommand({
+    name: "conflicts",
+    description: "list the files that were not sent, because another program had changed their key first",
+    examples: [["cfs admin origin conflicts /results", "up to 1,000, the oldest first"]],
+  })
+    .argument("<path>", clusterPathHelp)
+    .action(async (text: string, flags: ServerFlags) => {
+      const { server, path } = await clusterPath(text, flags.server);
+      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.originConflicts({ path })));
+      ui.result(reply, () => printConflicts(reply, ui));
+    });
+}
+
+async function runRemove(text: string, flags: RemoveFlags, ui: Ui): Promise<void> {
   const { server, path, origin, isTop } = await placeOf(text, flags.server, ui);
   const { url } = origin;
   if (!isTop) throw new CfsError("INVALID", `${path} lies inside an origin`, { details: { next: `name its top, ${origin.path}` } });
@@ -153,9 +202,15 @@ async function runRemove(text: string, flags: ServerFlags & { readonly yes?: tru
     if (!process.stdin.isTTY) throw new UsageError(`this would empty ${path}, and delete no object of ${url}`, "add --yes");
     ui.note(`${path} becomes an empty directory. No object of ${url} is deleted.`);
     ui.note(`It has ${fetchedText(origin)}.`);
+    if (origin.hasWriteBack && flags.force)
+      ui.note(`This is lost: ${counted(origin.conflictCount, "conflict")}, and what is dirty: ${dirtyText(origin)}.`);
     await confirm("Remove this origin?", ui);
   }
-  const last = await followSteps(server, { steps: (admin) => admin.originRemove({ path }), barOf: byFiles(origin.fileCount) }, ui);
+  const last = await followSteps(
+    server,
+    { steps: (admin) => admin.originRemove({ path, force: flags.force === true }), barOf: byFiles(origin.fileCount) },
+    ui,
+  );
   const result = { path, url, fileCount: last.fileCount, listedBytes: last.totalBytes, cachedBytes: last.doneBytes };
   ui.result(result, () => {
     ui.print(`${path} is an ordinary, empty directory now; no object of ${url} was deleted`);
@@ -174,13 +229,14 @@ function removeCommand(ui: Ui): Command {
   })
     .argument("<path>", clusterPathHelp)
     .option("--yes", "do not ask")
-    .action((path: string, flags: ServerFlags & { readonly yes?: true }) => runRemove(path, flags, ui));
+    .option("--force", "with write-back: give up the changes that the bucket lacks, and the conflicts")
+    .action((path: string, flags: RemoveFlags) => runRemove(path, flags, ui));
 }
 
 export function adminOriginCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "origin",
-    description: "show an existing S3 bucket as a read-only directory, with the drives as its cache",
+    description: "show an existing S3 bucket as a directory, with the drives as its cache",
     examples: [
       ["cfs admin origin add /data s3://datasets/imagenet", "one key is one file"],
       ["cfs warmup /data/train", "fetch a tree before programs read it"],
@@ -189,6 +245,8 @@ export function adminOriginCommand(ui: Ui, ended: Ended): Command {
     .addCommand(addCommand(ui))
     .addCommand(statusCommand(ui, ended))
     .addCommand(refreshCommand(ui))
+    .addCommand(flushCommand(ui, ended))
     .addCommand(evictCommand(ui))
+    .addCommand(conflictsCommand(ui))
     .addCommand(removeCommand(ui));
 }

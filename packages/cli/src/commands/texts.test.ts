@@ -33,7 +33,7 @@ const leaves = [
   ["admin", "shutdown"],
   ["admin", "scrub"],
   ...["create", "list", "delete", "diff", "schedule"].map((word) => ["admin", "snapshot", word]),
-  ...["add", "status", "refresh", "evict", "remove"].map((word) => ["admin", "origin", word]),
+  ...["add", "status", "refresh", "flush", "evict", "conflicts", "remove"].map((word) => ["admin", "origin", word]),
   ["admin", "drive", "list"],
   ["admin", "drive", "add"],
   ["admin", "drive", "remove"],

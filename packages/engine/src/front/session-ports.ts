@@ -82,8 +82,8 @@ function questionsOf({ engine, work }: SessionPortsParts, front: Pick<Front, "in
       atCoordinator(() => (tenant === undefined ? folders.of(directory) : folders.ofTenant(directory, tenant, shards.first.state))),
     findStep: (cut, directory) => front.insist(() => folders.stepAt(cut, directory)),
     holdView: (cut) => front.insist(async () => snapshots.holds.answered(cut)),
-    lookAtOrigin: (ino, name) =>
-      front.insist(() => engine.origin?.look(ino, name) ?? Promise.reject(new CfsError("IO", "this server reads no buckets"))),
+    lookAtOrigin: (...asked) =>
+      front.insist(() => engine.origin?.look(...asked) ?? Promise.reject(new CfsError("IO", "this server reads no buckets"))),
     watch: (query) => atCoordinator(() => feed.watch(query, { waitMs: watchWaitMs })),
     trash: {
       answer: (query) => atCoordinator(() => trash.answer(query)),

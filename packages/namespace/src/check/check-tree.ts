@@ -6,6 +6,7 @@ import { decodeDirent, decodeOrphan } from "../format/record-format.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
+import { frozenCopyKey } from "../origins/unsent-state.ts";
 import type { Inode } from "../state/records.ts";
 import type { FileRecords } from "./check-files.ts";
 import { checkLockOf } from "./check-keep.ts";
@@ -64,7 +65,9 @@ function checkInode(run: CheckRun, inode: Inode, file: FileRecords): void {
       inodeMend(inode.ino, { allocatedDelta: inode.inlineBytes - inode.allocatedBytes }),
     );
   const isListed = file.orphan !== null;
-  if (isListed ? inode.nlink > 0 : inode.nlink === 0 && run.kv.get(trashHoldKey(inode.ino)) === null)
+  if (
+    isListed ? inode.nlink > 0 : inode.nlink === 0 && [trashHoldKey, frozenCopyKey].every((keyOf) => run.kv.get(keyOf(inode.ino)) === null)
+  )
     report(isListed ? "is listed as an orphan but has links" : "has no links but is not listed as an orphan", {
       kind: isListed ? "marks" : "reap",
       ino: inode.ino,

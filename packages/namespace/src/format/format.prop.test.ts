@@ -1,4 +1,7 @@
-/** Round trips of every binary form, and decoders on damaged and random bytes: a record, or CORRUPT, and nothing else. */
+/**
+ * Round trips of every binary form, and decoders on damaged and random bytes: a record, or CORRUPT,
+ * and nothing else.
+ */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -8,6 +11,7 @@ import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
 import * as dedupe from "../dedupe/dedupe-format.ts";
 import * as origin from "../origins/origin-format.ts";
+import * as writeBack from "../origins/write-back-format.ts";
 import * as ofOrigin from "../testing/origin-arbitraries.ts";
 import * as ofDedupe from "../testing/dedupe-arbitraries.ts";
 import * as references from "../references/reference-format.ts";
@@ -95,6 +99,8 @@ const forms: Readonly<Record<string, Form>> = {
   originSums: { values: ofOrigin.sums, ...origin.originSumsCodec },
   originFill: { values: ofOrigin.fills, ...origin.fillCodec },
   skippedKeys: { values: ofOrigin.skipped, ...origin.skippedKeysCodec },
+  unsentInode: { values: ofOrigin.unsentInodes, ...writeBack.unsentInodeCodec },
+  ownKey: { values: ofOrigin.ownKeys, ...writeBack.ownKeyCodec },
   originCommand: { values: ofOrigin.commands, encode: encodeCommand, decode: decodeCommand },
   dedupeHead: { values: ofDedupe.heads, ...dedupe.dedupeHeadCodec },
   queuedFile: { values: ofDedupe.queuedFiles, ...dedupe.waitingFileCodec },

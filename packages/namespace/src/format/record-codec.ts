@@ -49,3 +49,13 @@ export function readSigned(reader: ByteReader): number {
   const value = reader.varint();
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
 }
+
+export function writeOptional<Value>(writer: ByteWriter, value: Value | null, write: (writer: ByteWriter, value: Value) => unknown): void {
+  writer.u8(Number(value !== null));
+  if (value !== null) write(writer, value);
+}
+
+export function readOptional<Value>(reader: ByteReader, read: (reader: ByteReader) => Value): Value | null {
+  const flag = reader.u8();
+  return flag === 0 ? null : flag === 1 ? read(reader) : corrupt("a flag is neither 0 nor 1");
+}

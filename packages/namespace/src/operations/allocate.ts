@@ -15,6 +15,7 @@ import type { Allocate } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { punchRange, reserveHoles } from "../content/file-ranges.ts";
 import { fileChanged } from "../effects.ts";
+import { noteNewContent } from "../origins/local-changes.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
@@ -80,6 +81,7 @@ export function allocate(state: State, command: Allocate): Outcome {
   fileChanged(state, "written", command, inode);
   state.changeInode(inode);
   const sizeBytes = command.keepSize ? inode.sizeBytes : Math.max(inode.sizeBytes, command.offsetBytes + command.lengthBytes);
+  noteNewContent(state, inode, sizeBytes, command.time);
   if (isInline) setInline(state.content, inode, inlineAfter(old, command, sizeBytes));
   else changeContent(state, inode, command, sizeBytes);
   inode.sizeBytes = sizeBytes;

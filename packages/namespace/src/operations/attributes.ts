@@ -1,7 +1,9 @@
 /**
- * setAttributes: chmod, chown, truncate, utimensat, and what a kernel with a writeback cache reports, in one command.
+ * setAttributes: chmod, chown, truncate, utimensat, and what a kernel with a writeback cache
+ * reports, in one command.
  *
- * A change of owner takes the set-id bits, also for root, and so does `killSetId`; a directory keeps them. An explicit mode in the same command wins.
+ * A change of owner takes the set-id bits, also for root, and so does `killSetId`; a directory
+ * keeps them. An explicit mode in the same command wins.
  * Source: chmod(2), chown(2), truncate(2), utimensat(2), inode(7).
  */
 import type { ErrorCode } from "@cfs/core";
@@ -19,7 +21,8 @@ import {
 import type { Command, SetAttributes } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
-import { isFromBucket } from "../origins/origin-marks.ts";
+import { noteNewContent } from "../origins/local-changes.ts";
+import { isFixed, originContentError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -42,7 +45,7 @@ function timesError(state: State, inode: Inode, command: SetAttributes): ErrorCo
 
 function attributesError(state: State, inode: Inode, command: SetAttributes): ErrorCode | null {
   if (command.sizeBytes !== null) {
-    const error = sizeError(inode, command.sizeBytes);
+    const error = sizeError(inode, command.sizeBytes) ?? originContentError(inode, command.sizeBytes, command.sizeBytes === 0);
     if (error !== null) return error;
     if (!mayAccess(state, inode, command.caller, mayWrite)) return "ACCESS_DENIED";
   }
@@ -73,7 +76,8 @@ function setTimes(inode: Inode, command: SetAttributes): void {
   const ctime = command.ctime ?? time;
   inode.ctimeSec = ctime.sec;
   inode.ctimeNsec = ctime.nsec;
-  // The clock by which a kernel says the times of its cache is up to a tick behind: nothing changes before its birth.
+  // The clock by which a kernel says the times of its cache is up to a tick behind: nothing changes
+  // before its birth.
   if (ctime.sec < inode.birthSec || (ctime.sec === inode.birthSec && ctime.nsec < inode.birthNsec)) {
     inode.birthSec = ctime.sec;
     inode.birthNsec = ctime.nsec;
@@ -93,7 +97,7 @@ function setRetained(state: State, inode: Inode, command: SetAttributes): Outcom
 export function setAttributes(state: State, command: SetAttributes): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
-  if (isFromBucket(inode)) return fail("READ_ONLY");
+  if (isFixed(inode)) return fail("READ_ONLY");
   if (isRetained(inode)) return setRetained(state, inode, command);
   const error = attributesError(state, inode, command);
   if (error !== null) return fail(error);
@@ -105,6 +109,7 @@ export function setAttributes(state: State, command: SetAttributes): Outcome {
   if (command.sizeBytes === null || (command.mode ?? command.uid ?? command.gid) !== null)
     fileChanged(state, isAtimeUpdate(command) ? "accessed" : "attributes", command, inode);
   state.changeInode(inode);
+  if (command.sizeBytes !== null) noteNewContent(state, inode, command.sizeBytes, command.time);
   inode.mode = newMode(inode, command);
   if (command.uid !== null) inode.uid = command.uid;
   if (command.gid !== null) inode.gid = command.gid;

@@ -12,8 +12,12 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import type { Allocate, ClientCommand, Command, SetAttributes } from "../commands.ts";
+import { hasWriteBack, isBacked } from "../origins/origin-marks.ts";
+import { evictedBytesMax } from "../origins/origin-records.ts";
+import { originMarkOf } from "../origins/origin-state.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { regionBytes } from "../state/records.ts";
+import type { Inode } from "../state/records.ts";
 import { fileSizeMax } from "./truncate.ts";
 
 /** Regions that one command changes at most. */
@@ -51,6 +55,7 @@ function* truncateSteps(state: KvState, command: SetAttributes, sizeBytes: numbe
   for (let isFirst = true; ; isFirst = false) {
     const inode = state.inode(command.ino);
     if (!inode?.hasExtents || sizeBytes >= inode.sizeBytes) return command;
+    if (isBacked(inode)) return yield* evictionSteps(state, command, inode);
     const cut = cutBefore(state, command, Math.ceil(sizeBytes / regionBytes), Number.MAX_SAFE_INTEGER);
     // What is reserved past the end of the file goes with the first step, however much it is.
     const stepBytes = cut === null ? 0 : Math.min(cut * regionBytes, inode.sizeBytes - 1);
@@ -60,6 +65,17 @@ function* truncateSteps(state: KvState, command: SetAttributes, sizeBytes: numbe
     else if (state.content.truncation(command.ino) !== sizeBytes) return command;
     yield truncateOnly(command, stepBytes);
   }
+}
+
+/** A backed file cannot be cut in steps, because it may lack the bytes that stay meanwhile. */
+function* evictionSteps(state: KvState, command: SetAttributes, inode: Inode): Generator<Command, ClientCommand, void> {
+  const id = command.sizeBytes === 0 && hasWriteBack(inode) ? originMarkOf(state, inode)?.id : undefined;
+  for (let offsetBytes = 0; id !== undefined && offsetBytes < inode.sizeBytes; offsetBytes += evictedBytesMax) {
+    if (cutBefore(state, command, 0, Number.MAX_SAFE_INTEGER) === null) break;
+    const ranges = [{ ino: command.ino, offsetBytes, lengthBytes: evictedBytesMax }];
+    yield { type: "changeOrigin", change: { kind: "evict", id, ranges, fills: [] } };
+  }
+  return command;
 }
 
 function* punchSteps(state: KvState, command: Allocate): Generator<ClientCommand, ClientCommand, void> {

@@ -1,7 +1,9 @@
 /**
- * copyRange: copy_file_range(2) without copying: the target's range points at the same bytes as the source's, counted in refs.
+ * copyRange: copy_file_range(2) without copying: the target's range points at the same bytes as the
+ * source's, counted in refs.
  *
- * Holes and reserved ranges of the source become holes of the target: they read the same. Past the source's end nothing is copied.
+ * Holes and reserved ranges of the source become holes of the target: they read the same. Past the
+ * source's end nothing is copied.
  */
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
@@ -10,7 +12,8 @@ import type { CopyRange } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { piecesOf, placeRange, punchRange } from "../content/file-ranges.ts";
 import { fileChanged } from "../effects.ts";
-import { hasOrigin } from "../origins/origin-marks.ts";
+import { noteNewContent } from "../origins/local-changes.ts";
+import { isBacked } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { locate } from "../state/queries.ts";
@@ -27,7 +30,7 @@ function copyError(source: Inode, target: Inode, command: CopyRange): ErrorCode 
   const error = contentError(source, sourceOffsetBytes, 0) ?? changeError(target, targetOffsetBytes, lengthBytes);
   if (error !== null) return error;
   // Its holes would become zeros.
-  if (hasOrigin(source)) return "CROSS_DEVICE";
+  if (isBacked(source)) return "CROSS_DEVICE";
   if (source.inlineBytes > 0 || target.inlineBytes > 0) return "INVALID";
   if (command.cut !== undefined)
     return lengthBytes > cloneBytesMax || sourceOffsetBytes + lengthBytes > source.sizeBytes ? "INVALID" : null;
@@ -81,6 +84,7 @@ export function copyRange(state: State, command: CopyRange): Outcome {
 
   state.changeInode(target);
   const end = command.targetOffsetBytes + lengthBytes;
+  noteNewContent(state, target, Math.max(target.sizeBytes, end), command.time);
   target.hasExtents = true;
   if (state.content === null) guessAllocated(target, lengthBytes, end);
   else shareExtents(state.content, target, command, lengthBytes);

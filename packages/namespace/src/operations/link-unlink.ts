@@ -1,7 +1,8 @@
 /**
  * link and unlink (also rmdir): names that come to and go from existing inodes.
  *
- * Source: link(2), unlink(2), rmdir(2); the order of the checks is Linux's, so that the first errno is the same.
+ * Source: link(2), unlink(2), rmdir(2); the order of the checks is Linux's, so that the first errno
+ * is the same.
  */
 import { discardsInode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
@@ -12,7 +13,9 @@ import { nameCame } from "../effects.ts";
 import { borderError, isKeptTop } from "../keep/cache-marks.ts";
 import { confirmLinks, witnessLinks } from "../names/link-witness.ts";
 import { nameError } from "../names/names.ts";
-import { originNameError } from "../origins/origin-marks.ts";
+import { noteLostName, noteNewName } from "../origins/local-changes.ts";
+import { newNameError, otherOriginError } from "../origins/origin-keys.ts";
+import { hasWriteBack, isUnlisted, originNameError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -34,9 +37,16 @@ export function link(state: State, command: Link, context: ApplyContext): Outcom
   const inode = state.inode(command.ino);
   const parent = state.inode(command.parent);
   if (inode === null || parent === null) return fail("STALE_HANDLE");
-  const error = createError(state, parent, command) ?? originNameError(context, parent, null) ?? borderError(inode, parent);
+  const error =
+    createError(state, parent, command) ??
+    originNameError(context, parent, null) ??
+    borderError(inode, parent) ??
+    otherOriginError(state, inode, parent) ??
+    newNameError(state, context, parent, command.name, inode.kind);
   if (error !== null) return fail(error);
   const isDirectory = inode.kind === "directory";
+  // One file is one key.
+  if (hasWriteBack(parent) && (inode.nlink > 0 || isDirectory)) return fail("NOT_PERMITTED");
   // A removed directory is empty, so it closes no loop.
   if ((isDirectory && (command.restores === undefined || inode.nlink > 0)) || isSealed(inode)) return fail("NOT_PERMITTED");
   if ((isDirectory ? parent : inode).nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
@@ -52,6 +62,7 @@ export function link(state: State, command: Link, context: ApplyContext): Outcom
   witnessLinks(state, inode);
   if (isDirectory) revive(inode, parent);
   nameCame(state, inode, parent, command.name, { how: "linked", by: command });
+  noteNewName(state, context, inode, command.time);
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;
   return done;
@@ -65,10 +76,15 @@ function revive(directory: Inode, parent: Inode): void {
   parent.nlink += 1;
 }
 
-function kindError(victim: Inode, directory: boolean): ErrorCode | null {
+/** Only a server knows whether an unlisted directory is empty. */
+export function mayHaveEntries(directory: Inode, context: ApplyContext): boolean {
+  return directory.entryCount > 0 || (context.clientId !== null && isUnlisted(directory));
+}
+
+function kindError(victim: Inode, directory: boolean, context: ApplyContext): ErrorCode | null {
   if (!directory) return victim.kind === "directory" ? "IS_DIRECTORY" : null;
   if (victim.kind !== "directory") return "NOT_DIRECTORY";
-  return victim.entryCount > 0 ? "NOT_EMPTY" : null;
+  return mayHaveEntries(victim, context) ? "NOT_EMPTY" : null;
 }
 
 export function unlink(state: State, command: Unlink, context: ApplyContext): Outcome {
@@ -83,9 +99,12 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   const victim = state.inode(dirent.ino);
   if (victim === null) return fail("CORRUPT");
   const error =
-    originNameError(context, parent, victim) ?? removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
+    originNameError(context, parent, victim) ??
+    removeError(state, parent, victim, command.caller) ??
+    kindError(victim, command.directory, context);
   if (error !== null) return fail(error);
 
+  noteLostName(state, context, parent, victim, command.time, false);
   state.setDirent(parent.ino, command.name, null);
   state.changeInode(parent);
   loseEntry(state.content, parent);

@@ -1,7 +1,8 @@
 /**
  * makeNode: a new file, directory, symlink or special file, with a name or (O_TMPFILE) without.
  *
- * Mode and group come from the caller, the set-group-id bit of the parent, and the parent's default ACL or the umask.
+ * Mode and group come from the caller, the set-group-id bit of the parent, and the parent's default
+ * ACL or the umask.
  * Source: mknod(2), mkdir(2), symlink(2), open(2), acl(5) "object creation and default ACLs".
  */
 import { shardKeyCount } from "@cfs/core";
@@ -13,15 +14,15 @@ import type { Caller, MakeNode, Moment, NameChange } from "../commands.ts";
 import { nameCame } from "../effects.ts";
 import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
-import { originMarkCodec } from "../origins/origin-format.ts";
-import { originName, originNameError, unlistedName } from "../origins/origin-marks.ts";
+import { markNew, noteNewName } from "../origins/local-changes.ts";
+import { newNameError } from "../origins/origin-keys.ts";
+import { hasWriteBack, originNameError } from "../origins/origin-marks.ts";
 import { originMarkOf } from "../origins/origin-state.ts";
 import { done, fail } from "../outcome.ts";
 import { recountXattrs } from "../quotas/charges.ts";
 import { newInode, type NewInode, noNames } from "../state/new-inode.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
-import { storeXattr } from "../state/store-xattr.ts";
 import { touchContent, touchShared } from "./write.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
@@ -46,8 +47,9 @@ export function touchDirectory(directory: Inode, change: NameChange): void {
 }
 
 /**
- * Whether the server may take `ino` for a new inode: granted to the session, and in no use. A client knows this of its own
- * numbers, and its partial state could not answer. Of another shard's numbers that shard judges.
+ * Whether the server may take `ino` for a new inode: granted to the session, and in no use. A
+ * client knows this of its own numbers, and its partial state could not answer. Of another shard's
+ * numbers that shard judges.
  */
 export function isFreshInode(state: State, ino: InodeNumber, context: ApplyContext): boolean {
   const content = state.contentOf(ino);
@@ -110,14 +112,18 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   if (wrongName !== null) return fail(wrongName);
   const parent = state.inode(command.parent);
   if (parent === null) return fail("STALE_HANDLE");
-  const error = createError(state, parent, command) ?? originNameError(context, parent, null) ?? nodeError(command);
+  const error =
+    createError(state, parent, command) ??
+    originNameError(context, parent, null) ??
+    nodeError(command) ??
+    newNameError(state, context, parent, name, kind);
   if (error !== null) return fail(error);
   if (kind === "directory" && parent.nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
   if (name === null && context.clientId === null) return fail("INVALID");
   if (!isFreshInode(state, ino, context)) return fail("INVALID");
   const hasDefault = kind !== "symlink" && parent.xattrNames.includes(defaultAclName);
   const defaultAcl = hasDefault ? state.xattr(parent.ino, defaultAclName) : null;
-  const above = kind === "directory" ? originMarkOf(state, parent) : null;
+  const above = kind === "directory" || hasWriteBack(parent) ? originMarkOf(state, parent) : null;
 
   const requested = requestedMode(command, parent);
   const umask = kind === "symlink" ? 0 : command.umask;
@@ -148,14 +154,12 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
   if (defaultAcl !== null) recountXattrs(state, inode);
-  if (above !== null) {
-    storeXattr(state, inode, originName, originMarkCodec.encode({ ...above, key: `${above.key}${name}/` }));
-    storeXattr(state, inode, unlistedName, markValue);
-  }
+  if (above !== null) markNew(state, context, parent, above, inode, name);
   if (name === null) {
     state.setOrphan(ino, context.clientId);
     return done;
   }
+  noteNewName(state, context, inode, time);
   state.setDirent(parent.ino, name, { ino, kind });
   state.changeInode(parent);
   parent.entryCount += 1;

@@ -1,8 +1,11 @@
 /**
- * rename: one command, so there is no moment with two names or none; with RENAME_NOREPLACE, RENAME_EXCHANGE and RENAME_WHITEOUT.
+ * rename: one command, so there is no moment with two names or none; with RENAME_NOREPLACE,
+ * RENAME_EXCHANGE and RENAME_WHITEOUT.
  *
- * Invariant: the tree stays a tree. A directory never moves below itself: the walk up from the new parent would meet it.
- * Source: rename(2); the order of the checks is Linux's do_renameat2 and vfs_rename as documented in directory-locking.rst.
+ * Invariant: the tree stays a tree. A directory never moves below itself: the walk up from the new
+ * parent would meet it.
+ * Source: rename(2); the order of the checks is Linux's do_renameat2 and vfs_rename as documented
+ * in directory-locking.rst.
  */
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
@@ -13,12 +16,14 @@ import { nameCame, nameMoved } from "../effects.ts";
 import type { Parties } from "../effects.ts";
 import { borderError, isCached, isKeptTop } from "../keep/cache-marks.ts";
 import { nameError } from "../names/names.ts";
+import { noteLostName } from "../origins/local-changes.ts";
+import { newNameError, otherOriginError } from "../origins/origin-keys.ts";
 import { originNameError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, Outcome, State } from "../state/state.ts";
-import { removeError } from "./link-unlink.ts";
+import { mayHaveEntries, removeError } from "./link-unlink.ts";
 import { addInode, groupOfNew, isFreshInode, linkCountMax, touchDirectory } from "./make-node.ts";
 import { dropLink } from "./remove-node.ts";
 
@@ -32,7 +37,10 @@ function flagsError(flags: number): ErrorCode | null {
   return isKnown && !isMixed ? null : "INVALID";
 }
 
-/** Is `directory` the same as `ancestor` or anywhere below it? Relies on nothing but where the directories above are. */
+/**
+ * Is `directory` the same as `ancestor` or anywhere below it? Relies on nothing but where the
+ * directories above are.
+ */
 function isWithin(state: State, directory: Inode, ancestor: Inode): boolean {
   for (let at = directory.ino; at !== ancestor.ino;) {
     const up = state.parentOf(at);
@@ -74,13 +82,27 @@ function kindError(moved: Inode, target: Inode): ErrorCode | null {
   return null;
 }
 
+function originError(
+  state: State,
+  { parent, newParent, moved, target }: Parties,
+  command: Rename,
+  context: ApplyContext,
+): ErrorCode | null {
+  return (
+    originNameError(context, parent, moved) ??
+    originNameError(context, newParent, target) ??
+    otherOriginError(state, parent, newParent) ??
+    newNameError(state, context, newParent, command.newName, (command.flags & renameWhiteout) === 0 ? moved.kind : "character")
+  );
+}
+
 function accessError(state: State, parties: Parties, command: Rename, context: ApplyContext): ErrorCode | null {
   const { parent, newParent, moved, target } = parties;
   const { caller } = command;
   const isExchange = (command.flags & renameExchange) !== 0;
   const isCacheDiscard = isDiscard(parties, context) && isCached(moved) && isKeptTop(moved);
-  const ofOrigin = originNameError(context, parent, moved) ?? originNameError(context, newParent, target);
-  const fromError = borderError(parent, newParent) ?? ofOrigin ?? removeError(state, parent, moved, caller);
+  const fromError =
+    borderError(parent, newParent) ?? originError(state, parties, command, context) ?? removeError(state, parent, moved, caller);
   if (fromError !== null && !(fromError === "BUSY" && isCacheDiscard)) return fromError;
   if (target === null) {
     if (isImmutable(newParent)) return "NOT_PERMITTED";
@@ -104,7 +126,7 @@ function limitError(state: State, parties: Parties, command: Rename, context: Ap
     if (gainsDirectory(moved, target) && newParent.nlink >= linkCountMax) return "TOO_MANY_LINKS";
     if (isExchange && gainsDirectory(target, moved) && parent.nlink >= linkCountMax) return "TOO_MANY_LINKS";
   }
-  if (!isExchange && target?.kind === "directory" && target.entryCount > 0) return "NOT_EMPTY";
+  if (!isExchange && target?.kind === "directory" && mayHaveEntries(target, context)) return "NOT_EMPTY";
   if ((command.flags & renameWhiteout) === 0) return null;
   return command.whiteout === 0 || isCached(parent) || !isFreshInode(state, command.whiteout, context) ? "INVALID" : null;
 }
@@ -172,6 +194,8 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   const error = accessError(state, parties, command, context) ?? limitError(state, parties, command, context);
   if (error !== null) return fail(error);
 
+  noteLostName(state, context, parent, moved, command.time, true);
+  if (target !== null) noteLostName(state, context, newParent, target, command.time, isExchange);
   state.changeInode(parent);
   touchDirectory(parent, command);
   if (newParent.ino !== parent.ino) {

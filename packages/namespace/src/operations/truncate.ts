@@ -8,7 +8,7 @@ import type { IntendTruncate } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropFrom } from "../content/file-ranges.ts";
 import { isRetained } from "../keep/retention.ts";
-import { isFromBucket } from "../origins/origin-marks.ts";
+import { isBacked } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -44,7 +44,10 @@ export function setInline(content: ContentState | null, inode: Inode, bytes: Uin
   setAllocated(content, inode, inode.inlineBytes);
 }
 
-/** The inline bytes that stay after a cut, read before the first change; null when none are cut or none stay. */
+/**
+ * The inline bytes that stay after a cut, read before the first change; null when none are cut or
+ * none stay.
+ */
 export function truncateReads(state: State, inode: Inode, sizeBytes: number): Uint8Array | null {
   if (sizeBytes === 0 || sizeBytes >= inode.inlineBytes) return null;
   const inline = state.inline(inode);
@@ -69,7 +72,7 @@ export function intendTruncate(state: State, { ino, sizeBytes }: IntendTruncate)
   if (content === null) return fail("INVALID");
   const inode = sizeBytes === null ? null : state.inode(ino);
   if (inode !== null && isRetained(inode)) return fail("NOT_PERMITTED");
-  if (inode !== null && isFromBucket(inode)) return fail("READ_ONLY");
+  if (inode !== null && isBacked(inode)) return fail("READ_ONLY");
   content.setTruncation(ino, sizeBytes);
   return done;
 }

@@ -1,8 +1,9 @@
 /**
  * write: bytes come into a file, inline or as extents; also the spill of inline data to extents.
  *
- * Inline data and extents never live in one inode: a payload write over inline data that stays must be preceded by a spill
- * (`needsSpill`), which the sender makes because only it has the bytes at hand.
+ * Inline data and extents never live in one inode: a payload write over inline data that stays must
+ * be preceded by a spill (`needsSpill`), which the sender makes because only it has the bytes at
+ * hand.
  * Access is not judged here: who may write was decided when the file was opened.
  */
 import type { ErrorCode } from "@cfs/core";
@@ -13,7 +14,8 @@ import { placeRange } from "../content/file-ranges.ts";
 import { isPlaceable } from "../content/segments.ts";
 import { fileChanged } from "../effects.ts";
 import { isRetained } from "../keep/retention.ts";
-import { isFromBucket } from "../origins/origin-marks.ts";
+import { noteNewContent } from "../origins/local-changes.ts";
+import { originContentError } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { ExtentSource, Inode } from "../state/records.ts";
@@ -30,7 +32,10 @@ export function fitsInline(inode: Inode, offsetBytes: number, lengthBytes: numbe
   return !inode.hasExtents && offsetBytes + lengthBytes <= inlineBytesMax;
 }
 
-/** Must the inode's inline data be spilled before this command? For a payload write, an allocate, or the target of a copyRange. */
+/**
+ * Must the inode's inline data be spilled before this command? For a payload write, an allocate, or
+ * the target of a copyRange.
+ */
 export function needsSpill(
   inode: Inode,
   command: Pick<Write | Allocate | CopyRange, "type" | "lengthBytes"> & {
@@ -73,8 +78,8 @@ export function contentError(inode: Inode, offsetBytes: number, lengthBytes: num
 
 /** As `contentError`, for a range that is about to change. */
 export function changeError(inode: Inode, offsetBytes: number, lengthBytes: number): ErrorCode | null {
-  if (isFromBucket(inode)) return "READ_ONLY";
-  return isRetained(inode) ? "NOT_PERMITTED" : contentError(inode, offsetBytes, lengthBytes);
+  if (isRetained(inode)) return "NOT_PERMITTED";
+  return originContentError(inode, offsetBytes + lengthBytes) ?? contentError(inode, offsetBytes, lengthBytes);
 }
 
 function extentsError(content: ContentState | null, command: Write, source: WriteSource, context: ApplyContext): ErrorCode | null {
@@ -128,10 +133,14 @@ function extentsOf(command: Write, context: ApplyContext): readonly PlacedExtent
   return entryIndex === null ? [] : [{ lengthBytes: command.lengthBytes, source: { kind: "log", entryIndex, payloadOffsetBytes } }];
 }
 
-/** Makes a valid write. The inode has been announced as changing. `old`: its inline data, for an inline write. */
+/**
+ * Makes a valid write. The inode has been announced as changing. `old`: its inline data, for an
+ * inline write.
+ */
 export function applyWrite(state: State, inode: Inode, command: Write, context: ApplyContext, old: Uint8Array | null): void {
   const { source, offsetBytes, lengthBytes } = command;
   const end = offsetBytes + lengthBytes;
+  noteNewContent(state, inode, Math.max(inode.sizeBytes, end), command.time);
   if (source.kind === "inline") {
     setInline(state.content, inode, overlay(old, offsetBytes, source.bytes));
   } else {
@@ -147,7 +156,10 @@ export function applyWrite(state: State, inode: Inode, command: Write, context: 
   if (command.killSetId) inode.mode = modeWithoutSetId(inode, command.caller);
 }
 
-/** A partial state cannot know what was a hole before; this is near enough until the server is asked. */
+/**
+ * A partial state cannot know what was a hole before; this is near enough until the server is
+ * asked.
+ */
 export function guessAllocated(inode: Inode, lengthBytes: number, end: number): void {
   inode.allocatedBytes = Math.max(inode.allocatedBytes, Math.min(inode.allocatedBytes + lengthBytes, Math.max(inode.sizeBytes, end)));
   inode.isAllocatedStale = true;

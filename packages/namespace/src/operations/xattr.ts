@@ -1,5 +1,6 @@
 /**
- * setXattr: extended attributes of the namespaces user, trusted, security, and the two POSIX ACLs of system.
+ * setXattr: extended attributes of the namespaces user, trusted, security, and the two POSIX ACLs
+ * of system.
  *
  * An access ACL sets the mode bits, and is stored only when they do not say it all (acl.ts).
  * Source: xattr(7), setxattr(2), removexattr(2), acl(5); limits of linux/limits.h.
@@ -13,7 +14,7 @@ import type { SetXattr } from "../commands.ts";
 import { fileChanged } from "../effects.ts";
 import { xattrNameBytes } from "../format/keys.ts";
 import { isLockByClient, isOwnXattr, lockByClient } from "../keep/retention.ts";
-import { isFromBucket } from "../origins/origin-marks.ts";
+import { isFixed } from "../origins/origin-marks.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -97,7 +98,10 @@ function checkedAcl(inode: Inode, command: SetXattr): Acl | ErrorCode {
   return acl;
 }
 
-/** The flags of setxattr(2) do not count for ACLs, and removing one that is not there is no error: as in Linux. */
+/**
+ * The flags of setxattr(2) do not count for ACLs, and removing one that is not there is no error:
+ * as in Linux.
+ */
 function setAcl(state: State, inode: Inode, command: SetXattr): Outcome {
   const acl = checkedAcl(inode, command);
   if (typeof acl === "string") return fail(acl);
@@ -116,7 +120,7 @@ function setAcl(state: State, inode: Inode, command: SetXattr): Outcome {
 export function setXattr(state: State, command: SetXattr): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
-  if (isFromBucket(inode)) return fail("READ_ONLY");
+  if (isFixed(inode)) return fail("READ_ONLY");
   if (isLockByClient(command)) return lockByClient(state, inode, command);
   if (isSealedFor(inode, command)) return fail("NOT_PERMITTED");
   if (command.name === accessAclName || command.name === defaultAclName) return setAcl(state, inode, command);

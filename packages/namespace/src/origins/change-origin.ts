@@ -7,12 +7,15 @@ import { isLocked } from "../transaction/transactions.ts";
 import { evict, fill } from "./origin-content.ts";
 import { changeFiles, markListed, markTop } from "./origin-names.ts";
 import type { ChangeOrigin } from "./origin-records.ts";
+import { takeStep } from "./write-back-steps.ts";
 
 export function changeOrigin(state: State, { change }: ChangeOrigin): Outcome {
   const { content } = state;
   const superblock = content?.superblock() ?? null;
   if (content === null || superblock === null || superblock.rulesVersion < rulesWithOrigins) return fail("NOT_SUPPORTED");
-  if ("directory" in change && isLocked(content.transactions(), change.directory)) return postponed.locked;
+  const part = change.kind === "step" ? change.step : change;
+  const directories = "folder" in part ? [part.directory, part.folder] : "directory" in part ? [part.directory] : [];
+  if (directories.some((ino) => isLocked(content.transactions(), ino))) return postponed.locked;
   switch (change.kind) {
     case "settings":
       content.origins.setSettings(change.settings && Uint8Array.from(change.settings));
@@ -27,12 +30,14 @@ export function changeOrigin(state: State, { change }: ChangeOrigin): Outcome {
     case "top":
       return markTop(state, content, change);
     case "files":
-      return changeFiles(state, change);
+      return changeFiles(state, content, change);
     case "listed":
       return markListed(state, content, change);
     case "fill":
       return fill(state, content, change);
     case "evict":
       return evict(state, content, change);
+    case "step":
+      return takeStep(state, content, change.id, change.step);
   }
 }

@@ -15,7 +15,7 @@ test("a repair of lost marks makes no zeros, and no directory that looks whole",
   const [top, ino] = [shell.make("data", "directory", 0o777), world.newInode()];
   const added = [{ name: "f", ino, sizeBytes: 300, mtime: { sec: 5, nsec: 0 }, etag: "e" }];
   world.client.inodes.clear();
-  world.must({ type: "changeOrigin", change: { kind: "top", directory: top, mark: { id: 7, key: "", etag: "" } } });
+  world.must({ type: "changeOrigin", change: { kind: "top", directory: top, mark: { id: 7, key: "", etag: "", serial: 0 } } });
   world.must({ type: "changeOrigin", change: { kind: "files", directory: top, removed: [], added, uid: 0, gid: 0, time: world.time() } });
   world.restart();
   world.kv.write([xattrKey(ino, originName), xattrKey(top, unlistedName)].map((key) => ({ key, value: null })));

@@ -5,13 +5,13 @@
  */
 import { markValue } from "../keep/cache-marks.ts";
 import { originMarkCodec } from "./origin-format.ts";
-import { originName, originTopName, unlistedName } from "./origin-marks.ts";
+import { localName, originName, originTopName, unlistedName, writableName } from "./origin-marks.ts";
 
 /**
  * Null for any other attribute. No origin has the id 0 and no object this ETag. So a read of a hole
  * fails, and the next listing replaces the file.
  */
 export function standInFor(name: string): Uint8Array | null {
-  if (name === originName) return originMarkCodec.encode({ id: 0, key: "", etag: "" });
-  return name === originTopName || name === unlistedName ? markValue : null;
+  if (name === originName) return originMarkCodec.encode({ id: 0, key: "", etag: "", serial: 0 });
+  return [originTopName, unlistedName, writableName, localName].includes(name) ? markValue : null;
 }

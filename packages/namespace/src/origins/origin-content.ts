@@ -2,7 +2,7 @@
  * Fills the holes of the files of an origin, and makes holes again. Neither changes what a read
  * gives, so both need no lease, and leave the times alone.
  *
- * Invariant: only a file with the mark of that origin gets or loses bytes here.
+ * Invariant: only a backed file of that origin gets or loses bytes here.
  */
 import type { InodeNumber } from "@cfs/core";
 import { Accounts } from "../content/accounting.ts";
@@ -12,15 +12,17 @@ import { addSegment, isPlaceable, segmentError } from "../content/segments.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { hasWriteBack, isBacked } from "./origin-marks.ts";
 import { evictedBytesMax, originItemsMax } from "./origin-records.ts";
 import type { OriginChange, OriginRange } from "./origin-records.ts";
 import { originMarkOf } from "./origin-state.ts";
 
 type Change<Kind> = OriginChange & { readonly kind: Kind };
 
-function fileOf(state: State, id: number, ino: InodeNumber): Inode | null {
+function fileOf(state: State, id: number, ino: InodeNumber, serial?: number): Inode | null {
   const inode = state.inode(ino);
-  return inode?.kind === "file" && originMarkOf(state, inode)?.id === id ? inode : null;
+  const mark = inode?.hasExtents === true && isBacked(inode) ? originMarkOf(state, inode) : null;
+  return mark?.id === id && (serial ?? mark.serial) === mark.serial ? inode : null;
 }
 
 function changeContent(state: State, content: ContentState, id: number, inode: Inode, change: (accounts: Accounts) => void): void {
@@ -46,7 +48,7 @@ export function fill(state: State, content: ContentState, { id, segment, pieces 
   const error = segmentError(content, segment);
   if (error !== null) return fail(error);
   const kept = pieces.flatMap((piece) => {
-    const inode = fileOf(state, id, piece.ino);
+    const inode = fileOf(state, id, piece.ino, piece.serial);
     return inode === null ? [] : [{ ...piece, inode }];
   });
   const ranges = joined(kept);
@@ -62,7 +64,8 @@ export function fill(state: State, content: ContentState, { id, segment, pieces 
         placeRange(content, accounts, ino, begin, begin + hole.lengthBytes, shiftSource(source, begin - offsetBytes));
       }
     });
-  if (ranges.length > 0) content.origins.setFill(id, segment.id, ranges);
+  const [{ origins }, first] = [content, kept[0]];
+  if (first !== undefined) origins.setFill(id, hasWriteBack(first.inode) ? origins.unsent.nextSerial(id) : segment.id, ranges);
   return done;
 }
 
@@ -72,6 +75,6 @@ export function evict(state: State, content: ContentState, { id, ranges, fills }
     changeContent(state, content, id, state.inode(ino) as Inode, (accounts) =>
       punchRange(content, accounts, ino, offsetBytes, offsetBytes + lengthBytes),
     );
-  for (const segment of fills) content.origins.setFill(id, segment, null);
+  for (const number of fills) content.origins.setFill(id, number, null);
   return done;
 }

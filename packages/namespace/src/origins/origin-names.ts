@@ -19,13 +19,14 @@ import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
 import { storeXattr } from "../state/store-xattr.ts";
 import { originMarkCodec } from "./origin-format.ts";
-import { hasOrigin, isFromBucket, isUnlisted, originName, originTopName, unlistedName } from "./origin-marks.ts";
+import { isOwnName, mayImport } from "./origin-keys.ts";
+import { hasOrigin, isFromBucket, isUnlisted, originName, originTopName, unlistedName, writableName } from "./origin-marks.ts";
 import type { ImportedFile, OriginChange, OriginMark, RemovedFile } from "./origin-records.ts";
 import { originMarkOf } from "./origin-state.ts";
 
 type Change<Kind> = OriginChange & { readonly kind: Kind };
 
-const byServer: ApplyContext = { clientId: null, payloadIndex: null };
+export const byServer: ApplyContext = { clientId: null, payloadIndex: null };
 
 function topError(inode: Inode, isNew: boolean): ErrorCode | null {
   if (inode.kind !== "directory") return "NOT_DIRECTORY";
@@ -35,7 +36,7 @@ function topError(inode: Inode, isNew: boolean): ErrorCode | null {
   return inode.entryCount > 0 ? "NOT_EMPTY" : null;
 }
 
-export function markTop(state: State, content: ContentState, { directory, mark }: Change<"top">): Outcome {
+export function markTop(state: State, content: ContentState, { directory, mark, hasWriteBack }: Change<"top">): Outcome {
   const inode = state.inode(directory);
   if (inode === null || inode.nlink === 0) return fail("NOT_FOUND");
   const error = topError(inode, mark !== null);
@@ -47,6 +48,7 @@ export function markTop(state: State, content: ContentState, { directory, mark }
   inode.flags = mark === null ? inode.flags & ~inodeFlag.noAtime : inode.flags | inodeFlag.noAtime;
   storeXattr(state, inode, originName, mark && originMarkCodec.encode(mark));
   for (const name of [originTopName, unlistedName]) storeXattr(state, inode, name, mark && markValue);
+  storeXattr(state, inode, writableName, mark !== null && hasWriteBack === true ? markValue : null);
   return done;
 }
 
@@ -75,8 +77,9 @@ function removeFile(state: State, parent: Inode, { name, ino, heir }: RemovedFil
 }
 
 /** Leaves out a name that exists by now. */
-function addFile(state: State, parent: Inode, mark: OriginMark, file: ImportedFile, by: Pick<MakeNode, "caller" | "time">): void {
+export function addFile(state: State, parent: Inode, file: ImportedFile, by: Pick<MakeNode, "caller" | "time">): void {
   const { name, ino, sizeBytes, mtime, etag } = file;
+  const mark = originMarkOf(state, parent) as OriginMark;
   const node = { type: "makeNode", parent: parent.ino, name, ino, kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
   const inode = makeNode(state, { ...node, ...by }, byServer).errno === 0 ? state.inode(ino) : null;
   if (inode === null) return;
@@ -85,12 +88,19 @@ function addFile(state: State, parent: Inode, mark: OriginMark, file: ImportedFi
   inode.hasExtents = sizeBytes > 0;
   inode.mtimeSec = mtime.sec;
   inode.mtimeNsec = mtime.nsec;
-  storeXattr(state, inode, originName, originMarkCodec.encode({ id: mark.id, key: mark.key + name, etag }));
-  state.content?.origins.count(mark.id, { fileCount: 1, sizeBytes });
+  storeXattr(state, inode, originName, originMarkCodec.encode({ id: mark.id, key: mark.key + name, etag, serial: 0 }));
+  state.content?.origins.countBacked(mark.id, inode, 1);
 }
 
-/** All its files lie in the shard of the directory. */
-export function changeFiles(state: State, { directory, removed, added, uid, gid, time }: Change<"files">): Outcome {
+/**
+ * All its files lie in the shard of the directory. It leaves out the names that programs have
+ * changed.
+ */
+export function changeFiles(
+  state: State,
+  { origins }: ContentState,
+  { directory, removed, added, uid, gid, time }: Change<"files">,
+): Outcome {
   const parent = state.inode(directory);
   const mark = parent && originMarkOf(state, parent);
   if (parent?.kind !== "directory" || parent.nlink === 0 || mark === null) return fail("NOT_FOUND");
@@ -99,7 +109,9 @@ export function changeFiles(state: State, { directory, removed, added, uid, gid,
   for (const { ino } of [...removed, ...added]) state.contentOf(ino);
   const by = { caller: { uid, gid, groups: null }, time };
   state.changeInode(parent);
-  for (const file of removed) removeFile(state, parent, file, by);
-  for (const file of added) addFile(state, parent, mark, file, by);
+  const records = { origins, inode: state.inode.bind(state), xattr: state.xattr.bind(state), dirent: state.dirent.bind(state) };
+  const isFree = ({ name }: Pick<RemovedFile, "name">): boolean => !isOwnName(records, parent, name);
+  for (const file of removed.filter(isFree)) removeFile(state, parent, file, by);
+  for (const file of mayImport(records, parent) ? added.filter(isFree) : []) addFile(state, parent, file, by);
   return done;
 }

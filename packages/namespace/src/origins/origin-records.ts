@@ -2,6 +2,7 @@
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import type { Moment, NewSegment } from "../commands.ts";
 import type { ExtentSource } from "../state/records.ts";
+import type { WriteBackStep } from "./write-back-records.ts";
 
 /** Names or ranges in one command. They bound the time of a turn. */
 export const originItemsMax = 256;
@@ -17,9 +18,11 @@ export interface OriginMark {
   readonly key: string;
   /** Empty for a directory. */
   readonly etag: string;
+  /** With the inode it names the bytes of a backed file. It rises when a local file becomes one. */
+  readonly serial: number;
 }
 
-/** Of one origin in one shard. */
+/** Of one origin in one shard. The first three are of backed files. */
 export interface OriginSums {
   readonly fileCount: number;
   readonly sizeBytes: number;
@@ -27,9 +30,32 @@ export interface OriginSums {
   /** Of all fills in the queue, also those whose bytes have gone in another way. */
   readonly queuedBytes: number;
   readonly skippedCount: number;
+  /** Files and directories that wait for their upload. */
+  readonly dirtyCount: number;
+  readonly dirtyBytes: number;
+  /** Keys that wait for their deletion. */
+  readonly goneCount: number;
+  /** All records of write-back. Without one, its worker has nothing to read. */
+  readonly recordCount: number;
+  /** Of the last change. */
+  readonly serial: number;
+  /** A key that has gone with this change or an earlier one stays in the bucket. */
+  readonly voidSerial: number;
 }
 
-export const noOriginSums: OriginSums = { fileCount: 0, sizeBytes: 0, cachedBytes: 0, queuedBytes: 0, skippedCount: 0 };
+export const noOriginSums: OriginSums = {
+  fileCount: 0,
+  sizeBytes: 0,
+  cachedBytes: 0,
+  queuedBytes: 0,
+  skippedCount: 0,
+  dirtyCount: 0,
+  dirtyBytes: 0,
+  goneCount: 0,
+  recordCount: 0,
+  serial: 0,
+  voidSerial: 0,
+};
 
 export interface OriginRange {
   readonly ino: InodeNumber;
@@ -66,7 +92,7 @@ export type OriginChange =
   /** The outcome has the inode counts. */
   | { readonly kind: "numbers"; readonly count: number }
   /** An empty directory becomes the top of an origin. With null it is an ordinary one again. */
-  | { readonly kind: "top"; readonly directory: InodeNumber; readonly mark: OriginMark | null }
+  | { readonly kind: "top"; readonly directory: InodeNumber; readonly mark: OriginMark | null; readonly hasWriteBack?: true }
   /** The removals come first, so a changed object never lacks its name. */
   | {
       readonly kind: "files";
@@ -79,15 +105,16 @@ export type OriginChange =
     }
   /** The directory has all its names. With null it may lack some. */
   | { readonly kind: "listed"; readonly directory: InodeNumber; readonly skipped: SkippedKeys | null }
-  /** Fetched bytes go into the holes of files. */
+  /** Fetched bytes go into the holes of files that still have the `serial` in their mark. */
   | {
       readonly kind: "fill";
       readonly id: number;
       readonly segment: NewSegment;
-      readonly pieces: readonly (OriginRange & { readonly source: ExtentSource })[];
+      readonly pieces: readonly (OriginRange & { readonly source: ExtentSource; readonly serial: number })[];
     }
-  /** The ranges become holes, and the fills of these segments leave the queue. */
-  | { readonly kind: "evict"; readonly id: number; readonly ranges: readonly OriginRange[]; readonly fills: readonly number[] };
+  /** The ranges become holes, and the fills of these numbers leave the queue. */
+  | { readonly kind: "evict"; readonly id: number; readonly ranges: readonly OriginRange[]; readonly fills: readonly number[] }
+  | { readonly kind: "step"; readonly id: number; readonly step: WriteBackStep };
 
 /** Only with `rulesWithOrigins`. */
 export interface ChangeOrigin {

@@ -19,7 +19,7 @@ class Bed extends Shell {
 
   constructor() {
     super();
-    this.must({ kind: "top", directory: this.top, mark: { id, key: "set/", etag: "" } });
+    this.must({ kind: "top", directory: this.top, mark: { id, key: "set/", etag: "", serial: 0 } });
     this.files([], [{ name: "f", ino: this.file, sizeBytes: 300, mtime: { sec: 5, nsec: 0 }, etag: "e" }]);
   }
 
@@ -36,7 +36,9 @@ class Bed extends Shell {
   fill(segment: number, offsetBytes: number, ino = this.file) {
     const places = [0, 1, 2].map((drive) => ({ drive, container: segment, offsetBytes: 8192 }));
     const chunks = [{ storedOffsetBytes: 0, storedBytes: 100, rawBytes: 100, codec: 0 }];
-    const pieces = [{ ino, offsetBytes, lengthBytes: 100, source: { kind: "chunk", segment, chunkIndex: 0, rawOffsetBytes: 0 } }];
+    const pieces = [
+      { ino, offsetBytes, lengthBytes: 100, serial: 0, source: { kind: "chunk", segment, chunkIndex: 0, rawOffsetBytes: 0 } },
+    ];
     this.must({ kind: "fill", id, segment: { id: segment, k: 2, m: 1, fragmentBytes: 4096, segmentBytes: 100, places, chunks }, pieces });
   }
 
@@ -49,7 +51,7 @@ class Bed extends Shell {
 test("holes are bytes of the object, and a fill takes only holes", async () => {
   const bed = new Bed();
   const { world, file } = bed;
-  expect(originMarkOf(world.server, world.inode(file))).toEqual({ id, key: "set/f", etag: "e" });
+  expect(originMarkOf(world.server, world.inode(file))).toEqual({ id, key: "set/f", etag: "e", serial: 0 });
   expect([seekData, seekHole].map((whence) => seek(world.server, world.inode(file), 10, whence))).toEqual([10, 300]);
   bed.fill(1, 100);
   bed.fill(2, 150);
@@ -58,7 +60,7 @@ test("holes are bytes of the object, and a fill takes only holes", async () => {
   world.restart();
   expect(world.server.origins.sums(id)).toMatchObject({ fileCount: 1, sizeBytes: 300, cachedBytes: 150, queuedBytes: 200 });
   const [oldest] = await world.server.origins.listFills(id, 10);
-  bed.must({ kind: "evict", id, ranges: oldest.ranges, fills: [oldest.segment] });
+  bed.must({ kind: "evict", id, ranges: oldest.ranges, fills: [oldest.number] });
   expect(bed.kinds()).toEqual(["200 origin", "50 2", "50 origin"]);
   await world.check();
 });

@@ -1,7 +1,7 @@
 /**
  * The part of a shard's state that origins add: their settings, sums, fills and skipped keys.
  *
- * These records only steer the eviction and the status. No read of a file depends on a sum.
+ * No read of a file depends on a sum.
  */
 import type { InodeNumber } from "@cfs/core";
 import { big8, number8 } from "../format/keys.ts";
@@ -13,9 +13,10 @@ import { RecordCache } from "../state/record-cache.ts";
 import type { Inode } from "../state/records.ts";
 import type { State } from "../state/state.ts";
 import { fillCodec, originMarkCodec, originSettingsCodec, originSumsCodec, skippedKeysCodec } from "./origin-format.ts";
-import { hasOrigin, originName } from "./origin-marks.ts";
+import { hasOrigin, isBacked, isOriginTop, originName } from "./origin-marks.ts";
 import { noOriginSums } from "./origin-records.ts";
 import type { OriginMark, OriginRange, OriginSums, SkippedKeys } from "./origin-records.ts";
+import { UnsentState } from "./unsent-state.ts";
 
 type Cache = Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain" | "dirtyBetween">;
 
@@ -36,6 +37,7 @@ export function bytesOfRanges(ranges: readonly OriginRange[]): number {
 
 export class OriginState {
   readonly caches: readonly Cache[];
+  readonly unsent: UnsentState;
   readonly #parts: StoreParts;
   readonly #settings: RecordCache<KvKey, Uint8Array>;
   readonly #sums: RecordCache<KvKey, OriginSums>;
@@ -50,7 +52,8 @@ export class OriginState {
     this.#sums = new RecordCache(kv, { keyOf, ...originSumsCodec }, sumsCapacity);
     this.#fills = new RecordCache(kv, { keyOf, ...fillCodec }, fewRecords);
     this.#skipped = new RecordCache(kv, { keyOf, ...skippedKeysCodec }, fewRecords);
-    this.caches = [this.#settings, this.#sums, this.#fills, this.#skipped];
+    this.unsent = new UnsentState(parts, this);
+    this.caches = [this.#settings, this.#sums, this.#fills, this.#skipped, ...this.unsent.caches];
   }
 
   /** Null without an origin, and in all shards but the first. */
@@ -73,9 +76,19 @@ export class OriginState {
     this.#sums.set(sumsPrefix + big8(id), Object.values(sums).some((sum) => sum > 0) ? sums : null);
   }
 
-  /** Segment numbers rise, so they order the queue. */
-  setFill(id: number, segment: number, ranges: readonly OriginRange[] | null): void {
-    const key = fillPrefix + big8(id) + big8(segment);
+  /** No eviction drops inline data. */
+  countBacked(id: number, { sizeBytes, allocatedBytes, hasExtents }: Inode, sign: 1 | -1): void {
+    this.count(id, { fileCount: sign, sizeBytes: sign * sizeBytes, cachedBytes: hasExtents ? sign * allocatedBytes : 0 });
+  }
+
+  voidDeletions(id: number): void {
+    const { serial, voidSerial } = this.sums(id);
+    this.count(id, { voidSerial: serial - voidSerial });
+  }
+
+  /** The numbers order the queue: those of segments, or serial numbers with write-back. */
+  setFill(id: number, number: number, ranges: readonly OriginRange[] | null): void {
+    const key = fillPrefix + big8(id) + big8(number);
     this.count(id, { queuedBytes: bytesOfRanges(ranges ?? []) - bytesOfRanges(this.#fills.get(key) ?? []) });
     this.#fills.set(key, ranges);
   }
@@ -95,13 +108,15 @@ export class OriginState {
   /** The inode is about to be destroyed. */
   forget(inode: Inode, { id }: OriginMark): void {
     if (inode.kind === "directory") this.setSkipped(id, inode.ino, null);
-    else this.count(id, { fileCount: -1, sizeBytes: -inode.sizeBytes, cachedBytes: -inode.allocatedBytes });
+    else if (isBacked(inode)) this.countBacked(id, inode, -1);
+    if (this.sums(id).recordCount > 0) this.unsent.setInode(id, inode.ino, null);
+    if (isOriginTop(inode)) this.count(id, { serial: -Infinity, voidSerial: -Infinity });
   }
 
   /** The oldest first. */
-  async listFills(id: number, limit: number): Promise<{ readonly segment: number; readonly ranges: readonly OriginRange[] }[]> {
+  async listFills(id: number, limit: number): Promise<{ readonly number: number; readonly ranges: readonly OriginRange[] }[]> {
     const found = await scanCache(this.#parts, this.#fills, { begin: fillPrefix + big8(id), end: fillPrefix + big8(id + 1), limit });
-    return found.map(({ key, value }) => ({ segment: number8(key, key.length - 8), ranges: fillCodec.decode(value) }));
+    return found.map(({ key, value }) => ({ number: number8(key, key.length - 8), ranges: fillCodec.decode(value) }));
   }
 
   async listSkipped(id: number, limit: number): Promise<SkippedKeys[]> {

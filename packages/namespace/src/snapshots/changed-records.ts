@@ -6,7 +6,8 @@ import { isDraftName } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
-import { hasOrigin } from "../origins/origin-marks.ts";
+import { isBacked, localName, originName } from "../origins/origin-marks.ts";
+import { originMarkOf } from "../origins/origin-state.ts";
 import type { KvState } from "../state/kv-state.ts";
 import type { Dirent, Inode } from "../state/records.ts";
 import { live } from "./snapshot-records.ts";
@@ -61,7 +62,14 @@ async function wasWritten(state: KvState, ino: InodeNumber, cuts: CutPair): Prom
 
 /** The times and sizes of a directory follow its names, which count by themselves. */
 function attributesOf({ kind, mode, flags, uid, gid, xattrNames, sizeBytes, mtimeSec, mtimeNsec }: Inode): string {
-  return JSON.stringify([mode, flags, uid, gid, xattrNames, kind === "directory" ? [] : [sizeBytes, mtimeSec, mtimeNsec]]);
+  return JSON.stringify([
+    mode,
+    flags,
+    uid,
+    gid,
+    xattrNames.filter((name) => name !== localName),
+    kind === "directory" ? [] : [sizeBytes, mtimeSec, mtimeNsec],
+  ]);
 }
 
 /**
@@ -73,12 +81,13 @@ export async function isModified(state: KvState, ino: InodeNumber, cuts: CutPair
   if (older === null || newer === null) return false;
   if (attributesOf(older) !== attributesOf(newer)) return true;
   if (cuts.withDirectoryTimes === true && (older.mtimeSec !== newer.mtimeSec || older.mtimeNsec !== newer.mtimeNsec)) return true;
-  for (const name of older.xattrNames) {
+  for (const name of older.xattrNames.filter((one) => one !== originName && one !== localName)) {
     const [one, other] = [before.xattr(ino, name), after.xattr(ino, name)];
     if (one?.length !== other?.length || one?.some((byte, at) => byte !== other?.[at]) === true) return true;
   }
-  // A file of an origin keeps its bytes, whatever is fetched or evicted.
-  return older.kind === "file" && !hasOrigin(older) && wasWritten(state, ino, cuts);
+  // A backed file keeps its bytes, whatever is fetched or evicted.
+  if (isBacked(older) && isBacked(newer) && originMarkOf(before, older)?.serial === originMarkOf(after, newer)?.serial) return false;
+  return older.kind === "file" && wasWritten(state, ino, cuts);
 }
 
 /** Each record comes once. Throws STALE_HANDLE if a cut is not kept any more. */

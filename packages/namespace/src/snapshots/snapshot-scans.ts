@@ -6,7 +6,7 @@ import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import { firstNameCookie, hashAfterCookie, nameHashMax } from "../names/cookie.ts";
-import { hasOrigin } from "../origins/origin-marks.ts";
+import { isBacked } from "../origins/origin-marks.ts";
 import { scanMerged } from "../state/kv-scan.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { locate, seekData } from "../state/queries.ts";
@@ -131,7 +131,7 @@ export async function seekAt(state: KvState, cut: number, ino: InodeNumber, offs
   const inode = view.inode(ino);
   if (inode === null || offsetBytes >= inode.sizeBytes) return null;
   const wantsData = whence === seekData;
-  if (hasOrigin(inode)) return wantsData ? offsetBytes : inode.sizeBytes;
+  if (isBacked(inode)) return wantsData ? offsetBytes : inode.sizeBytes;
   if (!inode.hasExtents)
     return wantsData ? (offsetBytes < inode.inlineBytes ? offsetBytes : null) : Math.max(offsetBytes, inode.inlineBytes);
   const end = (Math.floor(offsetBytes / seekStepBytes) + 1) * seekStepBytes;

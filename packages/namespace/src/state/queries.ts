@@ -1,12 +1,14 @@
 /**
- * Pure reads of content for the server: where the bytes of a range are, and where data and holes begin.
+ * Pure reads of content for the server: where the bytes of a range are, and where data and holes
+ * begin.
  *
- * Inline data is the inode's own business: `locate` is for inodes with extents, `seek` answers for both.
+ * Inline data is the inode's own business: `locate` is for inodes with extents, `seek` answers for
+ * both.
  */
 import type { InodeNumber } from "@cfs/core";
 import { piecesOf, visitExtents } from "../content/file-ranges.ts";
 import type { Piece } from "../content/file-ranges.ts";
-import { hasOrigin } from "../origins/origin-marks.ts";
+import { isBacked } from "../origins/origin-marks.ts";
 import type { Inode } from "./records.ts";
 import type { ContentState, RegionReader } from "./state.ts";
 
@@ -15,11 +17,14 @@ export type { Piece } from "../content/file-ranges.ts";
 export const seekData = 3;
 export const seekHole = 4;
 
-/** The pieces of [offset, offset+length), in order and without a gap, up to the size of the file; empty past it. */
+/**
+ * The pieces of [offset, offset+length), in order and without a gap, up to the size of the file;
+ * empty past it.
+ */
 export function locate(content: RegionReader, inode: Inode, offsetBytes: number, lengthBytes: number): Piece[] {
   const end = Math.min(offsetBytes + lengthBytes, inode.sizeBytes);
   const pieces = offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
-  return hasOrigin(inode)
+  return isBacked(inode)
     ? pieces.map((piece) => (piece.source.kind === "hole" ? { ...piece, source: { kind: "origin" } } : piece))
     : pieces;
 }
@@ -39,11 +44,13 @@ export type Sought = number | null | { readonly goesOnAt: number };
  */
 export function seek(content: ContentState, inode: Inode, offsetBytes: number, whence: number): Sought {
   if (offsetBytes < 0 || offsetBytes >= inode.sizeBytes) return null;
-  if (hasOrigin(inode)) return whence === seekData ? offsetBytes : inode.sizeBytes;
+  if (isBacked(inode)) return whence === seekData ? offsetBytes : inode.sizeBytes;
   return whence === seekData ? nextData(content, inode, offsetBytes) : nextHole(content, inode, offsetBytes);
 }
 
-/** How much of the range is reserved: what is written there takes space that was set aside for it. */
+/**
+ * How much of the range is reserved: what is written there takes space that was set aside for it.
+ */
 export function promisedBytes(content: ContentState, ino: InodeNumber, offsetBytes: number, lengthBytes: number): number {
   let bytes = 0;
   visitExtents(content, ino, offsetBytes, offsetBytes + lengthBytes, (_offset, extent) => {
@@ -53,7 +60,9 @@ export function promisedBytes(content: ContentState, ino: InodeNumber, offsetByt
   return bytes;
 }
 
-/** By how much a write of the range lets the file grow. Too many extents give too large a number. */
+/**
+ * By how much a write of the range lets the file grow. Too many extents give too large a number.
+ */
 export function unallocatedBytes(content: ContentState, inode: Inode, offsetBytes: number, lengthBytes: number): number {
   const end = offsetBytes + lengthBytes;
   if (!inode.hasExtents) return Math.max(0, end - Math.max(offsetBytes, inode.inlineBytes));

@@ -1,9 +1,11 @@
 /**
  * What `applyCommand` reads and changes: typed records, point access only.
  *
- * Two implementations: KvState (the server: decoded records over an OrderedKv, encodes what changed when it is flushed) and the
- * client's partial copy (vfs), which throws NotCached for what it has not fetched. A getter that returns null means: known not to exist.
- * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
+ * Two implementations: KvState (the server: decoded records over an OrderedKv, encodes what changed
+ * when it is flushed) and the client's partial copy (vfs), which throws NotCached for what it has
+ * not fetched. A getter that returns null means: known not to exist.
+ * Invariant: applyCommand reads everything that it may need before its first change, so NotCached
+ * never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ShardScrub } from "../content/scrub-progress.ts";
@@ -40,8 +42,9 @@ export type Missing =
   | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string };
 
 /**
- * Thrown by a state that does not have the record, because it is partial or the record is in another shard: fetch `missing` and run
- * the command again. Not an error of the file system, so not a CfsError.
+ * Thrown by a state that does not have the record, because it is partial or the record is in
+ * another shard: fetch `missing` and run the command again. Not an error of the file system, so not
+ * a CfsError.
  */
 export class NotCached extends Error {
   override readonly name: string = "NotCached";
@@ -59,7 +62,10 @@ export class NotCached extends Error {
 
 export interface State {
   inode(ino: InodeNumber): Inode | null;
-  /** The directory that holds `directory`, which may be of another shard; 0 when it does not exist. Who asks relies on nothing else of it. */
+  /**
+   * The directory that holds `directory`, which may be of another shard; 0 when it does not exist.
+   * Who asks relies on nothing else of it.
+   */
   parentOf(directory: InodeNumber): InodeNumber | 0;
   /** The inode's inline data, loaded; null when it has none. */
   inline(inode: Inode): Uint8Array | null;
@@ -80,7 +86,10 @@ export interface State {
 
   /** Null on a partial state. */
   readonly content: ContentState | null;
-  /** `content`, where it has what belongs to the inode: null on a partial state, and for copies of records of other shards. */
+  /**
+   * `content`, where it has what belongs to the inode: null on a partial state, and for copies of
+   * records of other shards.
+   */
   contentOf(ino: InodeNumber): ContentState | null;
 }
 
@@ -97,7 +106,10 @@ export interface RegionSearch {
 /** The regions of the live state, or of a view. */
 export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 
-/** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
+/**
+ * What only the server has: where bytes are, who may write, and the sums. Every getter's record is
+ * changed only after its change call.
+ */
 export interface ContentState {
   readonly versions: Versions;
   readonly keep: KeepState;
@@ -123,7 +135,10 @@ export interface ContentState {
   at(cut: number): ReadableState;
   /** As `State.changeInode`, for a field that no view shows. */
   changeHint(inode: Inode): void;
-  /** Sets or, with null, removes the inline data. It is a record of its own, so that attributes stay small. */
+  /**
+   * Sets or, with null, removes the inline data. It is a record of its own, so that attributes stay
+   * small.
+   */
   setInline(ino: InodeNumber, bytes: Uint8Array | null): void;
   region(ino: InodeNumber, index: number): Region | null;
   /** Sets or, with null, removes; the list of regions follows. */
@@ -138,7 +153,10 @@ export interface ContentState {
 
   /** Inode counts that were granted just now: nothing has them yet. */
   granted(begin: number, end: number): void;
-  /** True when `ino` is surely in no use, without a look at the store; it counts as taken from then on. */
+  /**
+   * True when `ino` is surely in no use, without a look at the store; it counts as taken from then
+   * on.
+   */
   takeFresh(ino: InodeNumber): boolean;
 
   /** A truncate to this size goes on in steps: it is ended whatever happens. */
@@ -180,7 +198,10 @@ export interface ContentState {
 export interface ApplyContext {
   /** Who sent it; null for commands of the server itself. */
   readonly clientId: ClientId | null;
-  /** The index of the log entry that has the payload of a `write` with source "payload" beside it; null without one, and on a client. */
+  /**
+   * The index of the log entry that has the payload of a `write` with source "payload" beside it;
+   * null without one, and on a client.
+   */
   readonly payloadIndex: number | null;
   /** Where the bytes of the write begin in that payload. Default 0. */
   readonly payloadOffsetBytes?: number;
@@ -188,6 +209,8 @@ export interface ApplyContext {
   readonly term?: number;
   /** The number of a new inode was found to be free when the transaction was prepared. */
   readonly areNumbersJudged?: true;
+  /** A transaction is that of a client, also where its session has ended. */
+  readonly isOfClient?: boolean;
 }
 
 /** 0 or the positive errno with which the command failed; a failed command changed nothing. */
@@ -196,11 +219,15 @@ export interface Outcome {
   /** The inode counts that `grantInodes` or `lendInodes` gave. */
   readonly granted?: { readonly begin: number; readonly end: number };
   /**
-   * The command was not carried out, and its number not used. `elsewhere`: it needs records of other shards. `locked`: a transaction has
-   * what it needs. `changed`: what a transaction relies on is no longer true.
+   * The command was not carried out, and its number not used. `elsewhere`: it needs records of
+   * other shards. `locked`: a transaction has what it needs. `changed`: what a transaction relies
+   * on is no longer true.
    */
   readonly postponed?: "elsewhere" | "locked" | "changed";
-  /** Of `prepare` and `decide`: the records of this shard that the transaction changes, as it leaves them. */
+  /**
+   * Of `prepare` and `decide`: the records of this shard that the transaction changes, as it leaves
+   * them.
+   */
   readonly changes?: readonly RecordCopy[];
   /** Of a group: one for each member that has used its number. */
   readonly errnos?: readonly number[];

@@ -12,6 +12,7 @@ import type { Command, Decide, Finish, Forget, Prepare } from "../commands.ts";
 import { decodeCommands } from "../format/command-format.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { isFreshInode } from "../operations/make-node.ts";
+import { hasWriteBack } from "../origins/origin-marks.ts";
 import { done, fail, postponed } from "../outcome.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
 import { NotCached } from "../state/state.ts";
@@ -141,7 +142,13 @@ function tryOut(state: State, content: ContentState, crossing: Crossing, run: Ru
   if (isHindered(book, locks)) return postponed.locked;
   // A state without content cannot tell.
   if (!commands.every((command) => isNewNumberFree(state, isOwn, command, clientId))) return fail("INVALID");
-  return { commands, scratch, locks };
+  return commands.some((command) => leavesShardOfOrigin(scratch, isOwn, command)) ? fail("INVALID") : { commands, scratch, locks };
+}
+
+/** All inodes of an origin with write-back lie in one shard. */
+function leavesShardOfOrigin(state: State, isOwn: (ino: InodeNumber) => boolean, command: Command): boolean {
+  if (command.type !== "makeNode" || isOwn(command.parent) === isOwn(command.ino)) return false;
+  return hasWriteBack(state.inode(command.parent) ?? { xattrNames: [] });
 }
 
 function idOf(copy: RecordCopy): RecordId {
@@ -183,7 +190,12 @@ function carryOut(state: State, content: ContentState, crossing: Crossing, clien
   content.feed.transaction = { id: crossing.id, isOwn: crossing.id.shard === content.superblock()?.shard, stepCount: 0 };
   try {
     for (const command of decodeCommands(crossing.commands)) {
-      const outcome = run(joined, command, { clientId, payloadIndex: null, areNumbersJudged: true });
+      const outcome = run(joined, command, {
+        clientId,
+        payloadIndex: null,
+        areNumbersJudged: true,
+        isOfClient: crossing.clientId !== null,
+      });
       if (outcome.errno !== 0) return outcome;
     }
   } finally {

@@ -15,7 +15,7 @@ test("only an origin with a problem warns, with its cure and a way to end the wa
     {
       level: "warning",
       subject: "/a; b",
-      text: "/a; b cannot read its bucket: server 2: s3://b/ denies access",
+      text: "/a; b cannot use its bucket: server 2: s3://b/ denies access",
       advice: expect.stringMatching(/^allow it; .*: cfs admin origin refresh PATH$/) as unknown,
     },
   ]);

@@ -1,17 +1,31 @@
 /** What the verdict and the metrics hear of each directory that shows a bucket. */
 import type { OriginInfo, Reason } from "@cfs/api";
+import { counted } from "@cfs/core";
 import type { MetricSet } from "@cfs/metrics";
 import { reason } from "./reasons.ts";
 
 /** A problem is that of the last request, so it stays until somebody causes another one. */
 const retryAdvice = "when that is done, try the bucket again: cfs admin origin refresh PATH";
 
-export function originReasons(origins: readonly Pick<OriginInfo, "path" | "problem">[]): Reason[] {
-  return origins.flatMap(({ path: subject, problem }) => {
-    if (problem === "") return [];
-    const [cause, ...cure] = problem.split("; ");
-    return reason("origin-fails", `${subject} cannot read its bucket: ${cause}`, { subject, advice: [...cure, retryAdvice].join("; ") });
-  });
+function failureOf({ path: subject, problem }: OriginInfo): Reason[] {
+  if (problem === "") return [];
+  const [cause, ...cure] = problem.split("; ");
+  return [reason("origin-fails", `${subject} cannot use its bucket: ${cause}`, { subject, advice: [...cure, retryAdvice].join("; ") })];
+}
+
+function conflictsOf({ path: subject, conflictCount }: OriginInfo): Reason[] {
+  if (!(conflictCount > 0)) return [];
+  const advice = "as root, move each back or delete it; list them: cfs admin origin conflicts PATH";
+  return [
+    reason("origin-conflicts", `${subject} keeps ${counted(conflictCount, "file")} that it could not send to its bucket`, {
+      subject,
+      advice,
+    }),
+  ];
+}
+
+export function originReasons(origins: readonly OriginInfo[]): Reason[] {
+  return origins.flatMap((origin) => [...failureOf(origin), ...conflictsOf(origin)]);
 }
 
 export function addOriginMetrics(set: MetricSet, origins: () => readonly OriginInfo[]): void {
@@ -27,9 +41,17 @@ export function addOriginMetrics(set: MetricSet, origins: () => readonly OriginI
   add("gauge", "cfs_origin_size_bytes", "The limit of the cached bytes, or 0", ({ sizeBytes }) => sizeBytes);
   add("gauge", "cfs_origin_skipped_keys", "Keys that cannot be names", ({ skippedCount }) => skippedCount);
   add("counter", "cfs_origin_fetched_bytes_total", "File data that the bucket has sent", ({ fetchedBytes }) => fetchedBytes);
+  add("gauge", "cfs_origin_dirty_files", "Files and directories that the bucket lacks", ({ dirtyCount }) => dirtyCount);
+  add("gauge", "cfs_origin_dirty_bytes", "The size of those files", ({ dirtyBytes }) => dirtyBytes);
+  add("gauge", "cfs_origin_gone_keys", "Keys that wait for their deletion", ({ goneCount }) => goneCount);
+  add("gauge", "cfs_origin_lag_seconds", "The age of the oldest change that the bucket lacks", ({ lagMs }) => lagMs / 1000);
+  add("gauge", "cfs_origin_conflicts", "Files in the folder of conflicts", ({ conflictCount }) => conflictCount);
+  add("counter", "cfs_origin_sent_bytes_total", "File data that the bucket has got", ({ sentBytes }) => sentBytes);
   set.counter("cfs_origin_requests_total", "Requests to the bucket, by kind", () =>
     byPath().flatMap(([path, all]) =>
-      (["list", "head", "get"] as const).map((kind) => [{ path, kind }, sumOf(all, (one) => one[`${kind}Count`])] as const),
+      (["list", "head", "get", "put", "delete"] as const).map(
+        (kind) => [{ path, kind }, sumOf(all, (one) => one[`${kind}Count`])] as const,
+      ),
     ),
   );
 }

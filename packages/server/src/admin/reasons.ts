@@ -47,7 +47,7 @@ export type ReasonCode =
   | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft"
-  | "key-locked" | "disk-shared" | "origin-fails";
+  | "key-locked" | "disk-shared" | "origin-fails" | "origin-conflicts";
 
 /** With one of these, a server that judges by itself says that nobody serves. */
 export const outageCodes: readonly ReasonCode[] = ["voters-wait", "logs-contradict", "no-majority", "no-coordinator"];
@@ -173,6 +173,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "worker-stuck": { level: "warning", page: "workers.md#stuck-work", command: "cfs admin workers", story: unless(lasting("the worker % is not stuck any more"), "shards-dark") },
   "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
   "origin-fails": { level: "warning", page: "origins.md#when-the-bucket-fails", command: "cfs admin origin status", story: lasting("no request of % to its bucket fails any more") },
+  "origin-conflicts": { level: "warning", page: "write-back.md#conflicts", command: "cfs admin origin status", story: lasting("% has no conflicts any more") },
   "schedule": { level: "warning", page: "snapshots.md#schedules", command: "cfs admin snapshot schedule --list", story: lasting("no schedule of snapshots fails any more") },
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs top --once", story: lasting("no latency target is missed any more") },
   "lock-overdue": { level: "warning", page: "retention.md#a-default-for-new-files", command: "cfs admin retention list", story: lasting("no file is overdue for its lock any more") },

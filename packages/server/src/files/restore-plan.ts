@@ -114,7 +114,7 @@ function mustHavePlace({ path, target, present, mayGoAnywhere }: Places): void {
       details: { next: "restore the directory above it, or choose another name" },
     });
   if (present.line.some(hasOrigin))
-    throw new CfsError("READ_ONLY", `${spelled(target)} belongs to a directory that shows a bucket, which cfs does not change`, {
+    throw new CfsError("READ_ONLY", `${spelled(target)} belongs to a directory that shows a bucket, so no restore can go there`, {
       details: { next: "restore it to a place outside (--to PATH)" },
     });
   const last = present.line.at(-1);

@@ -8,7 +8,8 @@
 import { CfsError, rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import {
-  hasOrigin,
+  hasWriteBack,
+  isBacked,
   listDirectoryAt,
   listInodeNumbers,
   listVersionedKeys,
@@ -72,10 +73,10 @@ export class TreeRemains {
     return state.at(this.cut).inode(ino);
   }
 
-  /** The live tree has it in an origin, so a bucket has all that it holds. */
+  /** The live tree has it in an origin that only reads, so a bucket has all that it holds. */
   isInBucket(ino: InodeNumber): boolean {
     const inode = this.#states[shardOf(ino, this.#states.length)]?.inode(ino) ?? null;
-    return inode !== null && hasOrigin(inode);
+    return inode !== null && isBacked(inode) && !hasWriteBack(inode);
   }
 
   #bitOf(ino: InodeNumber): readonly [page: Uint8Array, at: number, bit: number] {

@@ -2,7 +2,7 @@
  * The composition root of `cfs salvage`: copies all that drives still have into a directory
  * (docs/adr/0064-rescue.md). It uses no server and no network, and never writes to a drive.
  */
-import { isFromBucket, listSnapshots, nameError, parseTrashEntryKey } from "@cfs/namespace";
+import { isFromBucket, isLocal, listSnapshots, nameError, parseTrashEntryKey } from "@cfs/namespace";
 import type { KeySource } from "@cfs/storage";
 import { beginPhase, recordPages } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
@@ -122,7 +122,8 @@ async function copyLiveTree(parts: CopyParts): Promise<void> {
   await tree.walk(copy);
   await tree.walkNameless(copy, (inode) => {
     const path = numbered("nameless", inode.ino, inode.home?.name);
-    if (!isFromBucket(inode)) target.report({ kind: "nameless", path: shownPath(path), reason: "its place in the tree is lost" });
+    if (!isFromBucket(inode) || isLocal(inode))
+      target.report({ kind: "nameless", path: shownPath(path), reason: "its place in the tree is lost" });
     return path;
   });
 }

@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { lstatSync, rmSync } from "node:fs";
 import { errnoName, slicesOf } from "@cfs/core";
-import { encodeInode, hasOrigin, isFromBucket, isOriginTop, isOwnXattr, live } from "@cfs/namespace";
+import { encodeInode, hasOrigin, hasWriteBack, isBacked, isFromBucket, isOriginTop, isOwnXattr, live } from "@cfs/namespace";
 import type { FileKind, Inode } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Job } from "@cfs/tier/recovery";
@@ -60,7 +60,8 @@ export class TreeCopy implements TreeVisitor {
     job.signal.throwIfAborted();
     if (path === "" || this.#isLeftToBucket(inode)) return true;
     if (isOriginTop(inode)) {
-      const copied = this.#tree.cut === live ? "nothing" : "only what was fetched whole, and has changed since";
+      const ofReader = this.#tree.cut === live ? "nothing" : "only what was fetched whole, and has changed since";
+      const copied = hasWriteBack(inode) ? "only those that the drives had whole" : ofReader;
       target.report({ kind: "note", path: shownPath(path), reason: `it shows a bucket, which has its files; the copy has ${copied}` });
     }
     // Snapshots, the trash and nameless files have their tops at this depth.
@@ -80,10 +81,10 @@ export class TreeCopy implements TreeVisitor {
     if (!this.#isLeftToBucket(inode)) await this.#setAttributes(inode, path.slice(1) || ".", path);
   }
 
-  /** A snapshot can have the only copy of an object that has been replaced. */
+  /** A snapshot can have the only copy of a replaced object, and write-back that of a new one. */
   #isLeftToBucket(inode: Inode): boolean {
-    if (!isFromBucket(inode)) return false;
-    if (this.#tree.cut === live) return true;
+    if (!isFromBucket(inode) || !isBacked(inode)) return false;
+    if (this.#tree.cut === live && !hasWriteBack(inode)) return true;
     return inode.kind === "file" && (inode.allocatedBytes < inode.sizeBytes || this.#tree.isInBucket(inode.ino));
   }
 
@@ -185,7 +186,7 @@ export class TreeCopy implements TreeVisitor {
       }
     }
     if (this.#tree.cut === live && source.outdated.has(ino)) reasons.add("it lacks later changes, because the journal has a gap");
-    if (hasOrigin(inode) && foundBytes < sizeBytes) reasons.add("only the bucket of its origin may have the rest");
+    if (isBacked(inode) && foundBytes < sizeBytes) reasons.add("only the bucket of its origin may have the rest");
     if (reasons.size === 0) {
       whole.dataBytes += foundBytes;
       return true;

@@ -151,8 +151,8 @@ export abstract class SessionQueries {
     return decodeInodeReply(this.#recordsOf(answer, plans));
   }
 
-  async lookAtOrigin(ino: InodeNumber, name: Name | null): Promise<number | null> {
-    const [coded] = decodeNumbersReply((await this.ask({ kind: "origin", ino, name })).body, 1) as [number];
+  async lookAtOrigin(ino: InodeNumber, name: Name | null, isForWrite = false): Promise<number | null> {
+    const [coded] = decodeNumbersReply((await this.ask({ kind: "origin", ino, name, isForWrite })).body, 1) as [number];
     return coded === 0 ? null : coded - 1;
   }
 

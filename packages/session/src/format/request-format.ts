@@ -1,4 +1,6 @@
-/** The requests of a session (session-format.ts): | kind u8 | … |. Kinds are only added, at the end. */
+/**
+ * The requests of a session (session-format.ts): | kind u8 | … |. Kinds are only added, at the end.
+ */
 import { CfsError, unreachable } from "@cfs/core";
 import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
 import { readCut } from "@cfs/namespace";
@@ -46,7 +48,7 @@ export type Request =
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
   /** See `Remote.lookAtOrigin`. The answer is 0 for null, and else the time plus 1. */
-  | { readonly kind: "origin"; readonly ino: InodeNumber; readonly name: Name | null }
+  | { readonly kind: "origin"; readonly ino: InodeNumber; readonly name: Name | null; readonly isForWrite: boolean }
   | (RecordFlags & { readonly kind: "dirent"; readonly parent: InodeNumber; readonly name: Name })
   | (RecordFlags & { readonly kind: "directory"; readonly parent: InodeNumber; readonly cookie: number; readonly limit: number })
   /** Names that came into the directory since the mark. */
@@ -148,6 +150,11 @@ function readFlags(reader: ByteReader): RecordFlags {
   return (flags & writerFlag) === 0 ? { ...plain, mayShare: true } : { ...plain, mayShare: true, isWriter: true };
 }
 
+function writeOriginRequest(writer: ByteWriter, { ino, name, isForWrite }: Request & { readonly kind: "origin" }): void {
+  writer.varint(ino).latin1(name ?? "");
+  writer.u8(Number(isForWrite));
+}
+
 function writeDirentRequest(writer: ByteWriter, request: Request & { readonly kind: "dirent" }): void {
   writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
   if (request.mayShare === true) writer.varint(0);
@@ -214,7 +221,7 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.ino);
       break;
     case "origin":
-      return void writer.varint(request.ino).latin1(request.name ?? "");
+      return writeOriginRequest(writer, request);
     case "space":
       return void writer.varint(request.needBytes);
     case "statistics":
@@ -289,7 +296,7 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "snapshots":
       return { kind, ino: reader.varint() as InodeNumber };
     case "origin":
-      return { kind, ino: reader.varint() as InodeNumber, name: (reader.latin1() as Name) || null };
+      return { kind, ino: reader.varint() as InodeNumber, name: (reader.latin1() as Name) || null, isForWrite: reader.u8() !== 0 };
     case "space":
       return { kind, needBytes: reader.varint() };
     case "statistics":

@@ -244,7 +244,7 @@ export type FindSnapshots = (directory: InodeNumber, tenant?: InodeNumber) => Pr
 export type FindStep = (cut: number, directory: InodeNumber) => Promise<Name | null>;
 
 /** See `Remote.lookAtOrigin`. It answers within seconds. */
-export type LookAtOrigin = (ino: InodeNumber, name: Name | null) => Promise<number | null>;
+export type LookAtOrigin = (ino: InodeNumber, name: Name | null, isForWrite?: boolean) => Promise<number | null>;
 
 /** The next page of the change feed. */
 export type Watch = (query: WatchQuery) => Promise<FeedPage<WatchEvent>>;

@@ -255,9 +255,9 @@ export class RequestHandler {
     );
   }
 
-  async #origin({ ino, name }: Request & { kind: "origin" }): Promise<ReplyBody> {
+  async #origin({ ino, name, isForWrite }: Request & { kind: "origin" }): Promise<ReplyBody> {
     if (this.#parts.lookAtOrigin === undefined) throw new CfsError("NOT_SUPPORTED", "this server reads no buckets");
-    const validMs = await this.#parts.lookAtOrigin(ino, name);
+    const validMs = await this.#parts.lookAtOrigin(ino, name, isForWrite);
     return { errno: 0, body: encodeNumbersReply([validMs === null ? 0 : Math.ceil(validMs) + 1]) };
   }
 

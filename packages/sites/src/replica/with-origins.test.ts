@@ -14,7 +14,7 @@ async function originOn(bed: SiteBed, site: SiteBed["a"]) {
   const shard = shardOf(directory, shards.count);
   const commit = (change: OriginChange) =>
     bed.finish(keep.leases.during([directory], () => shards.commit(shard, { type: "changeOrigin", change }, "")));
-  await commit({ kind: "top", directory, mark: { id: 7, key: "", etag: "" } });
+  await commit({ kind: "top", directory, mark: { id: 7, key: "", etag: "", serial: 0 } });
   let removed: RemovedFile[] = [];
   return async (...names: string[]) => {
     const { granted } = await bed.finish(shards.at(shard).run({ type: "changeOrigin", change: { kind: "numbers", count: 8 } }));

@@ -9,7 +9,7 @@ import { CfsError, formatBytes, inParallel } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
 import type { ReadPath } from "@cfs/engine";
 import { findPaths } from "@cfs/engine";
-import { checkState, decodeInode, expectedRecords, hasOrigin, KvState, shardOf } from "@cfs/namespace";
+import { checkState, decodeInode, expectedRecords, isBacked, KvState, shardOf } from "@cfs/namespace";
 import type { BlobCopy, Inode, KeySpace, Segment } from "@cfs/namespace";
 import { MirroredKv } from "@cfs/storage";
 import { FetchCache } from "../data/fetch-cache.ts";
@@ -107,7 +107,7 @@ async function drawSamples(shards: readonly KeySpace[], count: number, random: R
   let seenCount = 0;
   const offer = (inode: Inode): void => {
     job.progress.doneBytes += inode.allocatedBytes;
-    if (inode.kind !== "file" || inode.sizeBytes === 0 || hasOrigin(inode)) return;
+    if (inode.kind !== "file" || inode.sizeBytes === 0 || isBacked(inode)) return;
     const at = seenCount++ < count ? samples.length : Math.floor(random.next() * seenCount);
     if (at < count)
       samples[at] = {

@@ -1,7 +1,7 @@
 /** Finds the files of a loaded set and of its snapshots whose data the bucket does not have. */
 import type { InodeNumber } from "@cfs/core";
 import { findPaths, shownName } from "@cfs/engine";
-import { hasOrigin, KvState, listRegions, live, shardOf } from "@cfs/namespace";
+import { isBacked, KvState, listRegions, live, shardOf } from "@cfs/namespace";
 import type { KeySpace, ListedRegion } from "@cfs/namespace";
 import { cutsShowing } from "../data/segment-ages.ts";
 import { beginPhase } from "../job.ts";
@@ -57,7 +57,7 @@ async function findLosses(state: KvState, search: Search): Promise<void> {
         return segment === null ? [] : { lengthBytes, reason: gaps.reasonOf(segment) };
       });
       // Reads go to the origin then. Its bucket may lack a version that only a snapshot has.
-      if (lost[0] === undefined || hasOrigin(state.inode(listed.ino) ?? { xattrNames: [] })) continue;
+      if (lost[0] === undefined || isBacked(state.inode(listed.ino) ?? { xattrNames: [] })) continue;
       const loss = { missingBytes: lost.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0), reason: lost[0].reason };
       if (losses.size >= filesMax && !losses.has(listed.ino)) {
         search.unnamedBytes += loss.missingBytes;

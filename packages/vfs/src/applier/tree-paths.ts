@@ -35,7 +35,7 @@ export async function mustEnter(source: TreeSource, directory: Inode, names: rea
 /** For a directory that a clone or a restore would write to. */
 export function mustHaveNoOrigin(directory: Inode, path: string): void {
   if (!hasOrigin(directory)) return;
-  throw new CfsError("READ_ONLY", `${path} shows a bucket, which cfs does not change`, {
+  throw new CfsError("READ_ONLY", `${path} shows a bucket, so no clone or restore can go there`, {
     details: { next: "name a target outside of it" },
   });
 }

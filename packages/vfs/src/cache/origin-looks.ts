@@ -7,7 +7,7 @@
  */
 import { CfsError, RecentMap } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { hasOrigin, isOriginTop, isUnlisted } from "@cfs/namespace";
+import { hasOrigin, hasWriteBack, isBacked, isLocal, isOriginTop, isUnlisted } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { mustWait } from "../ports/miss.ts";
 import { quickError } from "../ports/quick-error.ts";
@@ -23,6 +23,7 @@ export interface OriginLooksParts {
 const rememberedMax = 65_536;
 /** An answer counts at least so long, or a slow step would ask for ever. */
 const answerMsMin = 500;
+const unmarked = { xattrNames: [] };
 
 export class OriginLooks {
   readonly #parts: OriginLooksParts;
@@ -36,7 +37,7 @@ export class OriginLooks {
 
   /** Inside a step that opens the inode. */
   beforeOpen(inode: Inode): void {
-    if (!hasOrigin(inode)) return;
+    if (!hasOrigin(inode) || isLocal(inode)) return;
     const ino = this.#directoryOf(inode);
     // A kernel then looks the name up again, and finds the new version.
     if (inode.nlink === 0) throw quickError("STALE_HANDLE", "its object has been replaced or deleted");
@@ -49,6 +50,32 @@ export class OriginLooks {
     if (!isUnlisted(directory)) return this.beforeOpen(directory);
     const { ino } = directory;
     if (this.#parts.state().dirent(ino, name) === null && this.#leftMs(`${ino}/${name}`) <= 0) mustWait(() => this.#ask(ino, name), true);
+  }
+
+  /** Inside a change that makes, replaces or removes the name. */
+  beforeChange(parent: InodeNumber, name: Name, mayRemove = false): void {
+    const state = this.#parts.state();
+    // Without the directory the step runs again.
+    if (!hasWriteBack(state.peekInode(parent)?.inode ?? unmarked)) return;
+    const directory = state.rights(parent);
+    if (directory?.kind !== "directory" || directory.nlink === 0) return;
+    this.beforeLookup(directory, name);
+    const dirent = mayRemove ? state.dirent(parent, name) : null;
+    const victim = dirent?.kind === "directory" ? state.rights(dirent.ino) : null;
+    if (victim !== null && isUnlisted(victim)) this.beforeOpen(victim);
+  }
+
+  /**
+   * Inside a change that keeps some bytes of the file. A server may evict those of a backed one.
+   */
+  beforeWrite(inode: Inode): void {
+    if (hasWriteBack(inode) && isBacked(inode) && inode.hasExtents)
+      mustWait(async () => void (await this.#answer(inode.ino, null, true)), true);
+  }
+
+  /** The bucket had no such directory when its parent was listed. */
+  madeDirectory(inode: Inode): void {
+    if (hasWriteBack(inode)) this.#trust(inode.ino, this.#leftMs(inode.parent as InodeNumber));
   }
 
   /** Clients of NFS notice a change only by attributes. They get it with their next question. */
@@ -88,13 +115,17 @@ export class OriginLooks {
     return Math.floor((this.#untilMs.get(key) ?? -Infinity) - this.#parts.clock.monotonicMs());
   }
 
+  #trust(key: InodeNumber | string, validMs: number): void {
+    this.#untilMs.set(key, this.#parts.clock.monotonicMs() + Math.max(answerMsMin, validMs));
+  }
+
   /** For a file (`about`), the server does not wait until a loading directory is whole. */
   #ask(directory: InodeNumber, name: Name | null, about: InodeNumber = directory): Promise<void> {
     const key = name === null ? directory : `${directory}/${name}`;
     let asking = this.#underWay.get(key);
     if (asking === undefined) {
       asking = this.#answer(about, name)
-        .then((validMs) => void this.#untilMs.set(key, this.#parts.clock.monotonicMs() + Math.max(answerMsMin, validMs)))
+        .then((validMs) => this.#trust(key, validMs))
         .finally(() => this.#underWay.delete(key));
       this.#underWay.set(key, asking);
     }
@@ -102,11 +133,11 @@ export class OriginLooks {
   }
 
   /** The server answers within seconds, also if it has only got further. */
-  async #answer(ino: InodeNumber, name: Name | null): Promise<number> {
+  async #answer(ino: InodeNumber, name: Name | null, isForWrite = false): Promise<number> {
     const { remote } = this.#parts;
     if (remote.lookAtOrigin === undefined) throw new CfsError("IO", "this directory shows a bucket, which only a server can read");
     for (;;) {
-      const validMs = await remote.lookAtOrigin(ino, name);
+      const validMs = await remote.lookAtOrigin(ino, name, isForWrite);
       if (validMs !== null) return validMs;
     }
   }

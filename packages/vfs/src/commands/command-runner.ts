@@ -7,7 +7,7 @@
  * a reap of an inode that is no longer cached, and a write under a range lease.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, homeShardOf, isAtimeUpdate, shardOf, withoutReap, withoutVia } from "@cfs/namespace";
+import { applyCommand, hasWriteBack, homeShardOf, isAtimeUpdate, shardOf, withoutReap, withoutVia } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Inode, Moment, Reap, Write } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -255,7 +255,10 @@ export class CommandRunner {
   }
 
   /** Like apply, with the next new inode number, which is used up only by success. */
-  applyNew(node: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
+  applyNew(wish: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
+    const parent = this.#state.peekInode(wish.parent)?.inode;
+    // An origin with write-back lies in one shard.
+    const node = parent && hasWriteBack(parent) ? { ...wish, beside: wish.parent } : wish;
     const ino = this.#numbers.peek({ ...node, above: () => this.changing(() => this.#state.parentOf(node.parent)) });
     const isPlaced = node.beside !== undefined || node.slot !== undefined;
     if (isPlaced && !this.#numbers.isInOwnSlot(ino, node.parent)) this.changing(() => this.#state.inode(ino));

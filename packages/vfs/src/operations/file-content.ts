@@ -13,6 +13,7 @@ import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } f
 import type { Inode, Write } from "@cfs/namespace";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { LazyAtimes } from "../cache/lazy-atimes.ts";
+import type { OriginLooks } from "../cache/origin-looks.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
@@ -65,6 +66,7 @@ export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "id
   readonly seals: Seals;
   readonly quotas: QuotaGate;
   readonly lazyAtimes: LazyAtimes;
+  readonly origins: Pick<OriginLooks, "beforeWrite">;
 }
 
 export interface FileContentOptions extends AccessTimesOptions {
@@ -101,6 +103,7 @@ export class FileContent {
   readonly #locks: FileLocks;
   readonly #seals: Seals;
   readonly #quotas: QuotaGate;
+  readonly #origins: FileContentParts["origins"];
   readonly #options: FileContentOptions;
 
   constructor(parts: FileContentParts, options: FileContentOptions) {
@@ -117,6 +120,7 @@ export class FileContent {
     this.#locks = parts.locks;
     this.#seals = parts.seals;
     this.#quotas = parts.quotas;
+    this.#origins = parts.origins;
     this.atimes = new AccessTimes(parts, options);
     this.#options = options;
     this.latePages = new LatePages({
@@ -142,6 +146,15 @@ export class FileContent {
   /** The inode of an open file, inside a step. */
   inodeOf(ino: InodeNumber): Inode {
     return openInodeOf(this.#state, ino);
+  }
+
+  /**
+   * The same, for a change. A server that has lost sight of the open may have released the file.
+   */
+  inodeToWrite(ino: InodeNumber): Inode {
+    const inode = this.inodeOf(ino);
+    this.#origins.beforeWrite(inode);
+    return inode;
   }
 
   write(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
@@ -244,7 +257,7 @@ export class FileContent {
 
   /** Inside a step: the write, with the spill before it where one is needed. */
   #writeAt(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, space: SpaceQuestion): void {
-    const inode = this.inodeOf(file.ino);
+    const inode = this.inodeToWrite(file.ino);
     if (offsetBytes + data.length > fileSizeMax) throw quickError("FILE_TOO_LARGE", `write of ${data.length} bytes at ${offsetBytes}`);
     file.guard?.(inode.xattrNames, offsetBytes, this.#state);
     this.#seals.judgeWrite(inode, file, offsetBytes, data.length, options.fromPageCache);

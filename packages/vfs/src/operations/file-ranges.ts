@@ -6,7 +6,7 @@
  * it holds and not its size.
  * Source: fallocate(2), lseek(2), copy_file_range(2); the order of the checks is Linux's.
  */
-import { cloneBytesMax, fileSizeMax, fitsInline, hasOrigin, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
+import { cloneBytesMax, fileSizeMax, fitsInline, isBacked, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
 import type { Allocate, CopyRange, Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
@@ -78,7 +78,7 @@ export class FileRanges {
     if (offsetBytes < 0 || lengthBytes <= 0) throw quickError("INVALID", `fallocate of ${lengthBytes} bytes at ${offsetBytes}`);
     const space = newQuestion();
     return this.#commands.change(() => {
-      const inode = this.#content.inodeOf(file.ino);
+      const inode = this.#content.inodeToWrite(file.ino);
       this.#locks.refuseIfLost(file);
       file.guard?.(inode.xattrNames, offsetBytes, this.#state);
       this.#seals.judgeAllocate(inode, action);
@@ -141,7 +141,7 @@ export class FileRanges {
     const space = newQuestion();
     return this.#commands.change(() => {
       const source = this.#content.inodeOf(from.ino);
-      const target = this.#content.inodeOf(to.ino);
+      const target = this.#content.inodeToWrite(to.ino);
       for (const file of [from, to]) this.#locks.refuseIfLost(file);
       to.guard?.(target.xattrNames, toOffsetBytes, this.#state);
       this.#seals.judgeCopyTo(target);
@@ -150,7 +150,7 @@ export class FileRanges {
       if (source === target && Math.abs(fromOffsetBytes - toOffsetBytes) < length) throw quickError("INVALID", "copy onto itself");
       if (toOffsetBytes + length > fileSizeMax) throw quickError("FILE_TOO_LARGE", `copy of ${length} bytes to ${toOffsetBytes}`);
       // The kernel copies the bytes itself then.
-      if (hasOrigin(source)) throw quickError("CROSS_DEVICE", `inode ${source.ino} has its bytes in a bucket`);
+      if (isBacked(source)) throw quickError("CROSS_DEVICE", `inode ${source.ino} has its bytes in a bucket`);
       if (source.hasExtents && !this.#areTogether(source, target))
         throw quickError("CROSS_DEVICE", `inodes ${source.ino} and ${target.ino} are in different shards`);
       if (source.hasExtents) {
@@ -170,7 +170,7 @@ export class FileRanges {
     const lengthBytes = Math.min(from.lengthBytes, cloneBytesMax);
     const question = newQuestion();
     return this.#commands.change(() => {
-      const target = this.#content.inodeOf(to.ino);
+      const target = this.#content.inodeToWrite(to.ino);
       this.#locks.refuseIfLost(to);
       to.guard?.(target.xattrNames, toOffsetBytes, this.#state);
       this.#seals.judgeCopyTo(target);

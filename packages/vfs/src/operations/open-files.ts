@@ -300,6 +300,7 @@ export class OpenFiles {
     this.#seals.judgeOpen(inode, flags);
     this.#entries.origins.beforeOpen(inode);
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
+    else if (isWriting(flags)) this.#entries.origins.beforeWrite(inode);
     const file = this.#handleOf(inode, flags, caller);
     const wasEmpty = (flags & openTruncate) !== 0 || inode.sizeBytes === 0;
     if (isWriting(flags)) this.#writers.set(file.handle, { directory: this.#state.peekInode(inode.ino)?.parent ?? 0, wasEmpty });

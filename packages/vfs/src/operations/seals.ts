@@ -13,7 +13,7 @@
  * ext4_setattr(), ext4_write_checks().
  */
 import type { InodeNumber } from "@cfs/core";
-import { hasOrigin, isAppendOnly, isImmutable, isRetained, isSealed } from "@cfs/namespace";
+import { hasOrigin, hasWriteBack, isAppendOnly, isImmutable, isRetained, isSealed } from "@cfs/namespace";
 import type { Allocate, Inode } from "@cfs/namespace";
 import { openAccessMask, openAppend, openTruncate } from "../hand-over/handles.ts";
 import type { FileHandle } from "../hand-over/handles.ts";
@@ -37,7 +37,7 @@ export class Seals {
 
   /** For a change of its bytes or its names. */
   judgeOrigin(inode: Inode): void {
-    if (hasOrigin(inode)) throw quickError("READ_ONLY", "it shows a bucket, which cfs does not change");
+    if (hasOrigin(inode) && !hasWriteBack(inode)) throw quickError("READ_ONLY", "it shows a bucket, which cfs does not change");
   }
 
   judgeOpen(inode: Inode, flags: number): void {

@@ -200,6 +200,7 @@ export class Tree {
       const inode = this.inodeOf(ino);
       if (change.handle !== undefined) this.#locks.refuseIfLost({ ino, handle: change.handle });
       this.#seals.judgeChange(inode, change);
+      if ((change.sizeBytes ?? 0) > 0) this.#entries.origins.beforeWrite(inode);
       // The seals let only the times of a kernel's cache pass, and a locked file keeps its own.
       if (isRetained(inode)) return this.#entries.of(inode);
       const judged = withSetIdJudged(inode, change, caller);
@@ -231,6 +232,7 @@ export class Tree {
   /** The new inode, inside a change. `name` null: without a name. */
   make(parent: InodeNumber, name: Name | null, node: NewNode, caller: Caller, spread?: SpreadFiles): Inode {
     const { kind, mode, umask, rdev, target } = node;
+    if (name !== null) this.#entries.origins.beforeChange(parent, name);
     const make = (ino: InodeNumber): MakeNode => ({
       type: "makeNode",
       parent,
@@ -261,7 +263,9 @@ export class Tree {
     if (isRootFile) this.#rootFiles.noteMade();
     charge?.();
     this.#quotas.placed(ino, parent);
-    return this.inodeOf(ino);
+    const inode = this.inodeOf(ino);
+    if (kind === "directory") this.#entries.origins.madeDirectory(inode);
+    return inode;
   }
 
   /** A create that finds its name taken must not wait for another shard. */
@@ -300,6 +304,7 @@ export class Tree {
   /** Inside a change. */
   addName(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): void {
     const command = { type: "link", ino, parent, name, caller } as const;
+    this.#entries.origins.beforeChange(parent, name);
     if (this.#commands.crossesBorders) return this.#cross(ino, { ...command, time: this.#commands.now() });
     this.#quotas.mustShareBorder(ino, parent);
     const charge = this.#checkGrowth(ino, nameGrowthBytes);
@@ -352,6 +357,7 @@ export class Tree {
 
   unlink(parent: InodeNumber, name: Name, directory: boolean, caller: Caller): Awaitable<void> {
     return this.#commands.change(() => {
+      this.#entries.origins.beforeChange(parent, name, directory);
       this.#commands.apply({ type: "unlink", parent, name, directory, caller, time: this.#commands.now() });
     });
   }
@@ -360,6 +366,8 @@ export class Tree {
     const common = { type: "rename", parent, name, newParent, newName, flags, caller } as const;
     return this.#commands.change(() => {
       if (makesDraftOfFile(common)) throw quickError("NOT_PERMITTED", "only unfinished work of cfs can have the name of a draft");
+      this.#entries.origins.beforeChange(parent, name);
+      this.#entries.origins.beforeChange(newParent, newName, true);
       if (this.#commands.crossesBorders)
         return this.#cross(this.#state.dirent(parent, name)?.ino, { ...common, whiteout: 0, time: this.#commands.now() });
       this.#quotas.mustShareBorder(parent, newParent);

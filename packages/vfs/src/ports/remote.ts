@@ -278,9 +278,9 @@ export interface Remote extends Partial<QuotaRemote> {
   fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage>;
   /**
    * Has a directory of an origin listed, or that of a file, or only the one name. The result says
-   * for how many ms that counts. Null: ask again.
+   * for how many ms that counts. Null: ask again. With `isForWrite` a backed file becomes local.
    */
-  lookAtOrigin?(ino: InodeNumber, name: Name | null): Promise<number | null>;
+  lookAtOrigin?(ino: InodeNumber, name: Name | null, isForWrite?: boolean): Promise<number | null>;
   fetchXattr(ino: InodeNumber, name: string): Promise<Uint8Array | null>;
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult>;
   /** SEEK_DATA 3, SEEK_HOLE 4. */

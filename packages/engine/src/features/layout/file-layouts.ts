@@ -7,7 +7,7 @@
 import type { FileStorage } from "@cfs/api";
 import { CfsError, codeText, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { extentsNotIn, hasOrigin, regionBytes, versionsOfRegion } from "@cfs/namespace";
+import { extentsNotIn, isBacked, regionBytes, versionsOfRegion } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
@@ -112,7 +112,7 @@ export class FileLayouts {
       beginBytes: first * regionBytes,
       endBytes: Math.min(contentBytes, next * regionBytes),
       snapshotBytes,
-      ...(hasOrigin(found) && { hasOrigin: true }),
+      ...(isBacked(found) && { hasOrigin: true }),
       storage: await this.#storageOf(ino, state, tally),
     };
   }

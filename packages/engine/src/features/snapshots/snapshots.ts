@@ -148,12 +148,18 @@ export class Snapshots {
     }));
   }
 
-  /** Resolves a path without a cut. A mount may have made the directory, and not have sent that. */
+  /**
+   * Resolves a path without a cut. A mount may not have sent the directory, or an origin not listed
+   * it.
+   */
   async directoryNow(path: string): Promise<Directory> {
     const find = (): Promise<Directory> => directoryAt(this.#parts.views, live, path);
     return find().catch((reason: unknown) => {
       if (!["NOT_FOUND", "NOT_DIRECTORY"].includes(CfsError.from(reason).code)) throw reason;
-      return this.flushMounts().then(find);
+      const names = Buffer.from(path).toString("latin1").split("/");
+      return this.flushMounts()
+        .then(() => this.#parts.views.lookAlong(names.filter((name) => name !== "" && name !== ".") as Name[]))
+        .then(find);
     });
   }
 

@@ -1,13 +1,14 @@
 /**
- * Reading: from a range of a file to its bytes, wherever they are: inline, in the log, in segments, nowhere (zeros).
+ * Reading: from a range of a file to its bytes, wherever they are: inline, in the log, in segments,
+ * nowhere (zeros).
  *
- * The pieces are looked up in one turn, so they are of one moment; the bytes come later. What is looked up may meanwhile be moved by the packer
- * (then the old place is still good for the grace time) or the payload may be gone from the log (then the
- * lookup is made again).
+ * The pieces are looked up in one turn, so they are of one moment; the bytes come later. What is
+ * looked up may meanwhile be moved by the packer (then the old place is still good for the grace
+ * time) or the payload may be gone from the log (then the lookup is made again).
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { hasOrigin, live, locate } from "@cfs/namespace";
+import { isBacked, live, locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { FileRange } from "@cfs/session/server";
@@ -108,7 +109,7 @@ export class ReadPath {
   #readAnew(ino: InodeNumber, offsetBytes: number, pieces: readonly Piece[], cut: number): Promise<FileRange> | null {
     const origin = this.#parts.origin?.() ?? null;
     const inode = origin && this.#parts.shards.ofInode(ino).state.at(cut).inode(ino);
-    if (origin === null || inode === null || !hasOrigin(inode)) return null;
+    if (origin === null || inode === null || !isBacked(inode)) return null;
     return origin.read({ ino, offsetBytes, lengthBytes: pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0) }, cut);
   }
 

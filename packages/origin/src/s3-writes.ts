@@ -1,0 +1,143 @@
+/**
+ * The requests that change a bucket in a store with the API of S3. The caller repeats failed ones.
+ */
+import { CfsError, shownName } from "@cfs/core";
+import { md5Of, statusOf } from "@cfs/object-store";
+import type { ByteRange, S3Store } from "@cfs/object-store";
+import type { BucketWrites, ObjectVersion, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
+import { isUsableEtag, textOfBytes } from "./keys.ts";
+
+export type Call<Result> = Parameters<typeof S3Store.prototype.request<Result>>[0];
+
+/** The metadata `x-amz-meta-cfs-upload`. */
+export const tokenName = "cfs-upload";
+const rights = "allow s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload";
+
+export function etagOf(text: string | undefined): string {
+  return (text ?? "").replace(/^"|"$/g, "");
+}
+
+export function isMissing(reason: unknown): boolean {
+  return statusOf(reason) === 404 && (reason as Error).name !== "NoSuchBucket";
+}
+
+/** 409 is the answer to the loser of two writes at the same time. */
+function unlessRefused(reason: unknown): null {
+  if (isMissing(reason) || statusOf(reason) === 412 || statusOf(reason) === 409) return null;
+  throw reason;
+}
+
+function conditionOf({ oldEtag }: Upload): { IfMatch: string } | { IfNoneMatch: string } {
+  return oldEtag === "" ? { IfNoneMatch: "*" } : { IfMatch: `"${oldEtag}"` };
+}
+
+function placeOf({ key, uploadId }: Pick<UploadInParts, "key" | "uploadId">): { Key: string; UploadId: string } {
+  return { Key: textOfBytes(key), UploadId: uploadId };
+}
+
+/** The bytes of a file may be evicted on the strength of it. */
+function newEtag(text: string | undefined): string {
+  if (isUsableEtag(etagOf(text))) return etagOf(text);
+  throw new Error("it has given no ETag for an upload");
+}
+
+export class S3Writes implements BucketWrites {
+  readonly #open: () => Promise<S3Store>;
+  readonly #counts: RequestCounts;
+
+  constructor(open: () => Promise<S3Store>, counts: RequestCounts) {
+    this.#open = open;
+    this.#counts = counts;
+  }
+
+  async put(upload: Upload, bytes: Uint8Array): Promise<string | null> {
+    const body = { Body: bytes, ContentMD5: (await md5Of(bytes)).toString("base64"), Metadata: { [tokenName]: upload.token } };
+    const request = { Key: textOfBytes(upload.key), ...body, ...conditionOf(upload) };
+    const etag = await this.#send("putCount", upload.key, (client, Bucket) =>
+      client.putObject({ Bucket, ...request }).then(({ ETag }) => newEtag(ETag), unlessRefused),
+    );
+    this.#counts.sentBytes += bytes.length;
+    return etag;
+  }
+
+  async begin(upload: Upload, like?: ObjectVersion): Promise<UploadInParts | null> {
+    const old =
+      like &&
+      (await this.#send("headCount", like.key, (client, Bucket) =>
+        client.headObject({ Bucket, Key: textOfBytes(like.key) }).catch(unlessRefused),
+      ));
+    if (like !== undefined && etagOf(old?.ETag) !== like.etag) return null;
+    const { ContentType, ContentEncoding, ContentLanguage, ContentDisposition, CacheControl, StorageClass, Metadata } = old ?? {};
+    const kept = { ContentType, ContentEncoding, ContentLanguage, ContentDisposition, CacheControl, StorageClass };
+    const request = { Key: textOfBytes(upload.key), ...kept, Metadata: { ...Metadata, [tokenName]: upload.token } };
+    return this.#send("putCount", upload.key, async (client, Bucket) => {
+      const { UploadId } = await client.createMultipartUpload({ Bucket, ...request });
+      if (!UploadId) throw new Error("it has given no id for an upload");
+      return { ...upload, uploadId: UploadId };
+    });
+  }
+
+  async putPart(upload: UploadInParts, number: number, bytes: Uint8Array): Promise<string> {
+    const request = { ...placeOf(upload), PartNumber: number, Body: bytes, ContentMD5: (await md5Of(bytes)).toString("base64") };
+    const etag = await this.#send("putCount", upload.key, async (client, Bucket) =>
+      newEtag((await client.uploadPart({ Bucket, ...request })).ETag),
+    );
+    this.#counts.sentBytes += bytes.length;
+    return etag;
+  }
+
+  copyPart(upload: UploadInParts, number: number, source: ObjectVersion, { offsetBytes, lengthBytes }: ByteRange): Promise<string | null> {
+    // S3 takes no range of a small object.
+    const range = lengthBytes < source.sizeBytes && { CopySourceRange: `bytes=${offsetBytes}-${offsetBytes + lengthBytes - 1}` };
+    const request = { ...placeOf(upload), PartNumber: number, CopySourceIfMatch: `"${source.etag}"`, ...range };
+    const path = textOfBytes(source.key).split("/").map(encodeURIComponent).join("/");
+    return this.#send("putCount", upload.key, (client, Bucket) =>
+      client
+        .uploadPartCopy({ Bucket, CopySource: `${Bucket}/${path}`, ...request })
+        .then(({ CopyPartResult }) => newEtag(CopyPartResult?.ETag), unlessRefused),
+    );
+  }
+
+  complete(upload: UploadInParts, partEtags: readonly string[]): Promise<string | null> {
+    const Parts = partEtags.map((etag, at) => ({ PartNumber: at + 1, ETag: `"${etag}"` }));
+    const request = { ...placeOf(upload), MultipartUpload: { Parts }, ...conditionOf(upload) };
+    return this.#send("putCount", upload.key, (client, Bucket) =>
+      client.completeMultipartUpload({ Bucket, ...request }).then(({ ETag }) => newEtag(ETag), unlessRefused),
+    );
+  }
+
+  async abort(upload: Pick<UploadInParts, "key" | "uploadId">): Promise<void> {
+    await this.#send("deleteCount", upload.key, (client, Bucket) =>
+      client.abortMultipartUpload({ Bucket, ...placeOf(upload) }).catch(unlessRefused),
+    );
+  }
+
+  delete(key: string, etag: string): Promise<boolean> {
+    return this.#send("deleteCount", key, async (client, Bucket) => {
+      try {
+        await client.deleteObject({ Bucket, Key: textOfBytes(key), IfMatch: `"${etag}"` });
+      } catch (reason) {
+        if (!isMissing(reason) && statusOf(reason) !== 412) throw reason;
+        return isMissing(reason);
+      }
+      return true;
+    });
+  }
+
+  async #send<Result>(kind: keyof RequestCounts, key: string, call: Call<Result>): Promise<Result> {
+    try {
+      const store = await this.#open();
+      return await store.request((...sent) => {
+        this.#counts[kind]++;
+        return call(...sent);
+      });
+    } catch (reason) {
+      const { code, text, details, cause } = CfsError.from(reason);
+      const next = String(details["next"]).includes("s3:PutObject") ? { next: rights } : details;
+      throw new CfsError(statusOf(cause ?? {}) === 501 ? "NOT_SUPPORTED" : code, `${shownName(key)}: ${text}`, {
+        cause: reason,
+        details: next,
+      });
+    }
+  }
+}

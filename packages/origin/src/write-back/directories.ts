@@ -1,0 +1,34 @@
+/**
+ * Sends a directory: a renamed one hands that on to its entries, and an empty one gets an object.
+ */
+import type { InodeNumber } from "@cfs/core";
+import { isExported, isUnlisted, keyBytesMax, listDirectory, originItemsMax } from "@cfs/namespace";
+import type { Errand } from "./errand.ts";
+
+async function follow(errand: Errand, directory: InodeNumber): Promise<boolean> {
+  for (let cookie = 0; ;) {
+    const entries = (await listDirectory(errand.state, directory, cookie, originItemsMax / 2)).slice(0, originItemsMax);
+    const last = entries.at(-1);
+    const isTaken = await errand.take({ kind: "follow", directory, names: entries.map(({ name }) => name), isLast: last === undefined });
+    if (!isTaken || last === undefined) return isTaken;
+    ({ cookie } = last);
+  }
+}
+
+/** `key` is its final prefix. False if it must wait for other work. */
+export async function sendDirectory(errand: Errand, ino: InodeNumber, key: string): Promise<boolean> {
+  const { looks, node } = errand.parts;
+  const { inode, mark } = errand.marked(ino) ?? {};
+  if (inode === undefined || mark === undefined) return true;
+  if (mark.key !== key || errand.entry(ino)?.heldKey !== "") {
+    const sinceMs = node.parts.clock.monotonicMs();
+    while (isUnlisted(errand.marked(ino)?.inode ?? { xattrNames: [] })) if (await looks.refresh(ino, sinceMs)) break;
+    return follow(errand, ino);
+  }
+  if (inode.entryCount === 0 && isExported(key) && key.length <= keyBytesMax) {
+    if (errand.isHeld(key)) return false;
+    // After a refusal it has one already.
+    await errand.writes.put({ key, oldEtag: "", token: node.newToken() }, new Uint8Array(0));
+  }
+  return errand.take({ kind: "sent", ino, key: "", etag: "", serial: errand.serial, time: errand.time }, [key]);
+}

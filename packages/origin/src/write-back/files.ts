@@ -1,0 +1,48 @@
+/**
+ * Sends one file, and decides what a refusal means.
+ *
+ * Invariant: an upload replaces only the version that cfs has seen, or one of its own uploads.
+ */
+import { CfsError, shownName, unless } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { isBacked, isExported, keyBytesMax } from "@cfs/namespace";
+import type { Upload } from "../bucket.ts";
+import { moveToConflicts } from "./conflicts.ts";
+import type { Errand } from "./errand.ts";
+import { freeObject } from "./holders.ts";
+import { Transfer } from "./transfers.ts";
+
+/** `key` is its final one. False if the file must wait for other work. */
+export async function sendFile(errand: Errand, ino: InodeNumber, key: string): Promise<boolean> {
+  const sent = (sentKey: string, etag: string): Promise<boolean> =>
+    errand.take({ kind: "sent", ino, key: sentKey, etag, serial: errand.serial, time: errand.time }, [key]);
+  if (!isExported(key)) return sent("", "");
+  // A rename of a directory has made it so long.
+  if (key.length > keyBytesMax) return moveToConflicts(errand, ino, key, null);
+  if (errand.isHeld(key) || !(await freeObject(errand, key, ino))) return false;
+  const own = errand.own(key);
+  if (own !== null && own.uploadId !== "") await errand.writes.abort({ key, uploadId: own.uploadId });
+  const { inode, mark } = errand.marked(ino) ?? {};
+  if (inode === undefined || mark === undefined) return true;
+  if (isBacked(inode) && mark.key === key && own?.etag === mark.etag && own.token === "") return sent(key, mark.etag);
+
+  // An earlier attempt can still arrive, so it shares its token with this one.
+  const upload = { key, oldEtag: own?.etag ?? "", token: own?.token || errand.parts.node.newToken() };
+  const [transfer, { sizeBytes }] = [new Transfer(errand, ino, upload), inode];
+  const result = await (isBacked(inode) && inode.hasExtents ? transfer.copy({ ...mark, sizeBytes }) : transfer.upload(sizeBytes));
+  if (result === "changed") return false;
+  if (typeof result === "object") return sent(key, result.etag);
+  // The drives or an old version may still have its bytes.
+  if (result === "sourceLost" && (await unless(["STALE_HANDLE"], () => errand.parts.claims.claim(ino))) !== null) return true;
+  return afterRefusal(errand, ino, upload, result === "sourceLost");
+}
+
+async function afterRefusal(errand: Errand, ino: InodeNumber, { key, oldEtag, token }: Upload, isLost: boolean): Promise<boolean> {
+  const found = await errand.bucket.head(key);
+  const etag = found?.etag ?? "";
+  if (isLost || (found !== null && found.token !== token && etag !== oldEtag)) return moveToConflicts(errand, ino, key, found);
+  if (etag !== oldEtag) return errand.take({ kind: "learn", key, etag });
+  throw new CfsError("IO", `the store refuses ${shownName(key)}, although its condition holds`, {
+    details: { next: "check whether another program writes this key all the time" },
+  });
+}
