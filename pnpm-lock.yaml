@@ -1001,6 +1001,9 @@ importers:
       '@cfs/object-store':
         specifier: workspace:*
         version: link:../object-store
+      '@cfs/origin':
+        specifier: workspace:*
+        version: link:../origin
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication

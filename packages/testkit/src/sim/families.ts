@@ -6,6 +6,7 @@ import { darkFamily } from "./dark/dark-family.ts";
 import { failOverFamily } from "./dark/fail-over-family.ts";
 import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
+import { originsFamily } from "./origins/origins-family.ts";
 import { powerFamily } from "./power/power-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { servicesFamily } from "./services/services-family.ts";
@@ -35,6 +36,7 @@ export const families: readonly Family[] = [
   sitesFamily,
   fullFamily,
   tierFamily,
+  originsFamily,
   servicesFamily,
   cacheFamily,
   yearsFamily,
