@@ -7,4 +7,5 @@ export const featureFiles: Readonly<Record<string, readonly ReasonCode[]>> = {
   "sites.test.ts": ["site-stopped", "site-lag", "site-conflicts", "site-skew"],
   "../notices/restore.test.ts": ["notices-not-restored"],
   "../origin/commands.test.ts": ["origin-fails"],
+  "../origin/write-commands.test.ts": ["origin-conflicts"],
 };

@@ -1,5 +1,6 @@
 /** Real servers and a mount, with a mock of a bucket that the directory /data can show. */
 import { deepEqual } from "node:assert/strict";
+import { hash } from "node:crypto";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import { systemClock } from "@cfs/core";
@@ -18,6 +19,10 @@ export interface OriginBedOptions {
 }
 
 const calling = { timeoutMs: 90_000 };
+
+export function shortOf(bytes: Buffer): string {
+  return bytes.length > 100 ? `${bytes.length} ${hash("md5", bytes)}` : bytes.toString();
+}
 
 export class OriginBed {
   readonly cluster: NodeCluster;
@@ -57,15 +62,30 @@ export class OriginBed {
     return await client.call(adminService.originAdd, request, calling);
   }
 
+  addWritable(options: Partial<OriginAddRequest> = {}): Promise<OriginInfo> {
+    this.bucket.isWritable = true;
+    return this.add({ hasWriteBack: true, ...options });
+  }
+
+  /** The objects after a flush. Those of more than 100 bytes appear by their hash. */
+  async flushed(path = "/data"): Promise<Record<string, string>> {
+    await this.job("originFlush", path);
+    return Object.fromEntries(Object.entries(this.bucket.objects).map(([key, bytes]) => [key, shortOf(bytes)]));
+  }
+
   async status(path = "/data"): Promise<OriginInfo> {
     await using client = await this.#connect();
     return (await client.call(adminService.originStatus, { path }, calling)).origins[0] as OriginInfo;
   }
 
   /** Resolves with the last progress. */
-  async job(name: "originRefresh" | "originEvict" | "originRemove" | "warmup", path = "/data", isAll = false): Promise<TierProgress> {
+  async job(
+    name: "originRefresh" | "originFlush" | "originEvict" | "originRemove" | "warmup",
+    path = "/data",
+    isAll = false,
+  ): Promise<TierProgress> {
     await using client = await this.#connect();
-    return (await Array.fromAsync(client.stream(adminService[name], { path, isAll }, calling))).at(-1) as TierProgress;
+    return (await Array.fromAsync(client.stream(adminService[name], { path, isAll, force: false }, calling))).at(-1) as TierProgress;
   }
 
   async fsck(): Promise<void> {

@@ -3,20 +3,17 @@ import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "@cfs/library";
-import { computedBytes, MockBucket, S3Server } from "@cfs/object-store/testing";
-import type { Credentials } from "@cfs/s3/testing";
-import { freePort, programArguments, run, whyNoMounts, withNodes } from "@cfs/testkit";
-import type { TestNode } from "@cfs/testkit";
-import { expect, test, vi } from "vitest";
+import { computedBytes, S3Server } from "@cfs/object-store/testing";
+import { freePort, programArguments, run, whyNoMounts } from "@cfs/testkit";
+import { expect, test } from "vitest";
 import { behindAttributes, RawClient } from "../nfs/raw-client.ts";
 import { patiently, Service } from "../nfs/site.ts";
 import { buildMs, builtRelease } from "../releases/built-release.ts";
 import { report } from "../rescue/reports.ts";
-import { firstKey } from "../s3/hosted-site.ts";
 import { completionOf, textsOf } from "../s3/plain-client.ts";
-import type { Ask } from "../s3/plain-client.ts";
-import { send } from "../s3/site.ts";
-import { OriginBed, withOriginBed } from "./origin-bed.ts";
+import { withGateway, withKeys } from "./gateway-bed.ts";
+import { withOriginBed } from "./origin-bed.ts";
+import type { OriginBed } from "./origin-bed.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
@@ -26,28 +23,6 @@ const sizeBytes = (5 << 20) + 3;
 const isObject = (bytes: Buffer, key: string, size = sizeBytes) => bytes.equals(computedBytes(key, 0, size));
 const isCopy = async (path: string, key: string, size = sizeBytes) => isObject(await readFile(path), key, size);
 const jsonOf = async (bed: OriginBed, ...words: string[]) => JSON.parse((await bed.cluster.cfs([...words, "--json"])).stdout) as unknown;
-
-/** For a server that meets two stores. Its profile "other" has the keys of one. */
-async function withKeys(other: Credentials, env: object, flags: readonly string[], body: (bed: OriginBed) => Promise<void>) {
-  using bucket = await MockBucket.start();
-  const prepare = async ({ logPath }: TestNode) => {
-    const keys = `${logPath}.keys`;
-    await writeFile(keys, `[other]\naws_access_key_id = ${other.accessKeyId}\naws_secret_access_key = ${other.secretAccessKey}\n`);
-    for (const [name, value] of Object.entries({ ...MockBucket.env, ...env, AWS_SHARED_CREDENTIALS_FILE: keys })) vi.stubEnv(name, value);
-  };
-  await withNodes({ nodes: 1, drives: 1, prepare, serverFlags: ["--shards", "2", ...flags] }, (cluster) =>
-    body(new OriginBed(cluster, bucket)),
-  );
-}
-
-/** The server runs an S3 gateway. */
-async function withGateway(body: (bed: OriginBed, ask: Ask, endpoint: string) => Promise<void>) {
-  const gateway = { port: await freePort() } as Service;
-  const env = { CFS_S3_ACCESS_KEY: firstKey.accessKeyId, CFS_S3_SECRET_KEY: firstKey.secretAccessKey, CFS_S3_BUCKET: "box" };
-  await withKeys(firstKey, env, ["--no-index", "--s3", `127.0.0.1:${gateway.port}`], (bed) =>
-    body(bed, (request) => send(gateway, firstKey, request), `http://127.0.0.1:${gateway.port}`),
-  );
-}
 
 test("the S3 gateway lists, reads and copies an origin, and is none itself", slow, () =>
   withGateway(async (bed, ask, endpoint) => {

@@ -1,6 +1,6 @@
 /**
- * A bucket on loopback that answers only listings and reads, for tests of origins. It computes
- * millions of keys and objects of any size, counts its requests, and can misbehave.
+ * A bucket on loopback, for tests of origins. It computes millions of keys and objects of any size,
+ * counts its requests, and can misbehave.
  */
 import { hash } from "node:crypto";
 import { once } from "node:events";
@@ -8,6 +8,8 @@ import { createServer } from "node:http";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
+import { MockWrites, versionOfBytes } from "./mock-writes.ts";
+import type { MockVersion } from "./mock-writes.ts";
 
 export interface MockRequest {
   readonly kind: "list" | "versions" | "head" | "get" | "other";
@@ -17,14 +19,11 @@ export interface MockRequest {
   readonly token: string | null;
 }
 
-/** "short": half of the body, then the end. "careless": it ignores `If-Match`. */
-export type MockFault = "deny" | "fail" | "short" | "careless" | null;
-
-interface Version {
-  readonly etag: string;
-  readonly sizeBytes: number;
-  readonly bytesAt: (offsetBytes: number, lengthBytes: number) => Uint8Array;
-}
+/**
+ * "short": half of the body, then the end. "careless": a GET ignores `If-Match`. "mute": a change
+ * takes effect, and gets no answer.
+ */
+export type MockFault = "deny" | "fail" | "short" | "careless" | "mute" | null;
 
 /** A prime, so that no two aligned blocks are equal. No byte is zero. */
 const poolBytes = 1_048_573;
@@ -42,15 +41,15 @@ export function computedBytes(key: string, offsetBytes: number, lengthBytes: num
   return bytes;
 }
 
-function versionOf(key: string, content: Uint8Array | number): Version {
+function versionOf(key: string, content: Uint8Array | number): MockVersion {
   if (typeof content === "number")
     return { etag: hash("md5", `${key} ${content}`), sizeBytes: content, bytesAt: (...range) => computedBytes(key, ...range) };
-  return { etag: hash("md5", content), sizeBytes: content.length, bytesAt: (at, length) => content.subarray(at, at + length) };
+  return versionOfBytes(content);
 }
 
 const modified = new Date("2026-01-02T03:04:05Z");
 const encoded = (key: string): string => encodeURIComponent(key).replaceAll("%20", "+").replaceAll("%2F", "/");
-const factsOf = (key: string, { etag, sizeBytes }: Version): string =>
+const factsOf = (key: string, { etag, sizeBytes }: MockVersion): string =>
   `<Key>${encoded(key)}</Key><ETag>"${etag}"</ETag><Size>${sizeBytes}</Size><LastModified>${modified.toISOString()}</LastModified>`;
 
 /** The first index whose key is `from` or later. */
@@ -76,13 +75,15 @@ export class MockBucket {
   delayMs = 0;
   pageKeys = 1_000;
   keepsVersions = false;
+  isWritable = false;
+  readonly writes: MockWrites = new MockWrites({ get: (key) => this.objectAt(key), set: (...what) => this.#set(...what) });
   /** Further keys, which must rise with their index. */
   computed: { readonly count: number; readonly keyAt: (index: number) => string; readonly sizeBytes: number } | null = null;
   /** The request waits for a promise. */
   faultOf: (request: MockRequest) => MockFault | Promise<MockFault> = () => null;
   readonly #server: Server = createServer((request, response) => void this.#answer(request, response).catch(() => response.destroy()));
-  readonly #current = new Map<string, Version>();
-  readonly #versions = new Map<string, Version[]>();
+  readonly #current = new Map<string, MockVersion>();
+  readonly #versions = new Map<string, MockVersion[]>();
   #sorted: readonly string[] | null = null;
 
   static async start(port = 0): Promise<MockBucket> {
@@ -101,9 +102,17 @@ export class MockBucket {
 
   /** A number is the size of computed content. Null deletes. */
   put(key: string, content: Uint8Array | number | null): void {
-    this.#sorted = null;
-    if (content === null) return void this.#current.delete(key);
-    const version = versionOf(key, content);
+    this.#set(key, content === null ? null : versionOf(key, content));
+  }
+
+  /** Without the computed keys. */
+  get objects(): Record<string, Buffer> {
+    return Object.fromEntries([...this.#current].map(([key, { bytesAt, sizeBytes }]) => [key, Buffer.from(bytesAt(0, sizeBytes))]));
+  }
+
+  #set(key: string, version: MockVersion | null): void {
+    if (version === null || !this.#current.has(key)) this.#sorted = null;
+    if (version === null) return void this.#current.delete(key);
     this.#current.set(key, version);
     if (this.keepsVersions) this.#versions.set(key, [...(this.#versions.get(key) ?? []), version]);
   }
@@ -116,7 +125,7 @@ export class MockBucket {
     return index < count && (own === undefined || keyAt(index) < own) ? keyAt(index) : own;
   }
 
-  #objectAt(key: string): Version | undefined {
+  objectAt(key: string): MockVersion | undefined {
     const isComputed = this.computed !== null && !this.#current.has(key) && this.#firstKey(key) === key;
     return isComputed ? versionOf(key, this.computed?.sizeBytes ?? 0) : this.#current.get(key);
   }
@@ -128,7 +137,7 @@ export class MockBucket {
     let key = this.#firstKey(Buffer.from(query.get("continuation-token") ?? "", "hex").toString() || prefix);
     while (key?.startsWith(prefix) === true && items.length < countMax) {
       const end = query.has("delimiter") ? key.indexOf("/", prefix.length) : -1;
-      if (end < 0) items.push(`<Contents>${factsOf(key, this.#objectAt(key) as Version)}</Contents>`);
+      if (end < 0) items.push(`<Contents>${factsOf(key, this.objectAt(key) as MockVersion)}</Contents>`);
       else items.push(`<CommonPrefixes><Prefix>${encoded(key.slice(0, end + 1))}</Prefix></CommonPrefixes>`);
       key = this.#firstKey(end < 0 ? `${key}\0` : `${key.slice(0, end)}0`);
     }
@@ -138,7 +147,8 @@ export class MockBucket {
     return `<ListBucketResult>${head}${items.join("")}</ListBucketResult>`;
   }
 
-  async #answer({ url = "", method, headers }: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { url = "", method = "", headers } = request;
     const { pathname, searchParams: query } = new URL(url, this.endpoint);
     const [, name, ...parts] = pathname.split("/");
     const path = decodeURIComponent(parts.join("/"));
@@ -147,21 +157,27 @@ export class MockBucket {
     const key = path || (query.get("prefix") ?? "");
     const refuse = (status: number, code: string): void => void response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`);
     this.counts[kind]++;
+    const body = Buffer.concat(kind === "other" ? await request.toArray() : []);
     const fault = await this.faultOf({ kind, key, token: query.get("continuation-token") });
     if (this.delayMs > 0) await setTimeout(this.delayMs);
     if (headers.authorization?.includes("Credential=mock/") !== true) return refuse(403, "InvalidAccessKeyId");
     if (name !== "bucket") return refuse(404, "NoSuchBucket");
-    if (fault === "deny" || kind === "other") return refuse(403, "AccessDenied");
+    if (fault === "deny" || (kind === "other" && !this.isWritable)) return refuse(403, "AccessDenied");
     if (fault === "fail") return refuse(503, "ServiceUnavailable");
+    if (kind === "other") {
+      const answer = this.writes.answer({ method, key, query, headers, body });
+      if (fault === "mute") return void response.destroy();
+      return void response.writeHead(answer.status, answer.etag === undefined ? {} : { ETag: `"${answer.etag}"` }).end(answer.body);
+    }
     if (kind === "list") return void response.end(this.#listing(query));
     const versions = this.#versions.get(key) ?? [];
     if (kind === "versions") {
       const items = versions.map((version, id) => `<Version>${factsOf(key, version)}<VersionId>${id}</VersionId></Version>`);
       return void response.end(`<ListVersionsResult><EncodingType>url</EncodingType>${items.join("")}</ListVersionsResult>`);
     }
-    const object = query.has("versionId") ? versions[Number(query.get("versionId"))] : this.#objectAt(key);
+    const object = query.has("versionId") ? versions[Number(query.get("versionId"))] : this.objectAt(key);
     if (object === undefined) return refuse(404, "NoSuchKey");
-    const facts = { ETag: `"${object.etag}"`, "Last-Modified": modified.toUTCString() };
+    const facts = { ...object.headers, ETag: `"${object.etag}"`, "Last-Modified": modified.toUTCString() };
     if (kind === "head") return void response.writeHead(200, { ...facts, "Content-Length": object.sizeBytes }).end();
     if (fault !== "careless" && (headers["if-match"] ?? facts.ETag) !== facts.ETag) return refuse(412, "PreconditionFailed");
     const [, first = "0", last] = /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? "") ?? [];
