@@ -75,7 +75,10 @@ export class PutMerge {
     const directory = to && (await this.#merge.now.directory(to.parent));
     if (directory !== null && isCached(directory)) throw cacheRefusal();
     if (directory !== null && hasOrigin(directory))
-      throw new Refusal("NOT_SUPPORTED", "its directory shows a bucket on this site, and so takes no files of the other one");
+      throw new Refusal(
+        "NOT_SUPPORTED",
+        "an origin takes no files of the other site, so move that file out of the directory that shows a bucket",
+      );
     return directory !== null;
   }
 

@@ -51,6 +51,10 @@ test("the other site neither writes into an origin nor removes it, and keeps its
   await bed.on(b, script("write data/f own"));
   await bed.until(() => b.replica?.status().peerProblem?.message.includes("shows a bucket") === true, "the refusal");
   await show("g");
+  await bed.on(b, script("write later 3"));
+  await bed.pass(40);
+  expect(await bed.on(a, (shell) => shell.tree("p/later"))).toEqual({ "p/later": "3" });
+  await bed.on(b, script("remove later"));
   await bed.pass(10);
   expect([await bed.files(b), await bed.listed(b)]).toEqual([{ "p/data/f": "own" }, []]);
   await bed.on(b, script("remove data/f", "remove data"));
