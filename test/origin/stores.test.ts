@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdir, open, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { S3Store } from "@cfs/object-store";
 import { MockBucket, MotoServer } from "@cfs/object-store/testing";
@@ -21,7 +21,7 @@ const slow = { timeout: 180_000, skip: why !== null };
 async function expectWriteBack(bed: OriginBed, store: S3Store, options: Parameters<OriginBed["add"]>[0]): Promise<void> {
   const [page, large, odd] = [randomBytes(9_000), randomBytes(19 << 20), "a b+ü%41"];
   const facts = { ContentType: "text/html", Metadata: { author: "a" } };
-  for (const Key of [odd, "large", "gone", "contested"])
+  for (const Key of [odd, "large", "gone", "contested", "tree/deep/f"])
     await store.request((client, Bucket) => client.putObject({ Bucket, Key, Body: page, ...facts }));
   await bed.add({ ...options, hasWriteBack: true, refreshMs: 3_600_000 });
   await using reader = await open(bed.at(odd));
@@ -30,8 +30,10 @@ async function expectWriteBack(bed: OriginBed, store: S3Store, options: Paramete
   for (const name of ["large", "contested"]) await writeFile(bed.at(name), large);
   await rm(bed.at("gone"));
   await mkdir(bed.at("empty"));
+  await rm(bed.at("tree"), { recursive: true });
   expect((await bed.job("originFlush")).findings).toEqual([expect.stringContaining("conflicts has 1 file")]);
   await bed.job("originRefresh");
+  expect((await readdir(bed.at())).sort()).toEqual([".cfs-conflicts", "contested", "empty", "large", "page"]);
   await rm(bed.at("empty"), { recursive: true });
   await bed.job("originFlush");
   const objects = await Array.fromAsync(store.list(""), async ({ key }) => [key, shortOf(Buffer.from((await store.get(key)) ?? []))]);

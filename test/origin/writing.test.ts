@@ -174,7 +174,7 @@ test("full drives lose nothing while the store refuses, and take more than their
     });
     bed.bucket.faultOf = () => null;
     expect(await bed.flushed()).toEqual(files);
-    await expect.poll(() => save().then(() => Object.keys(files).length), { interval: 100, timeout: 120_000 }).toBe(fullCount + 5);
+    while (Object.keys(files).length < 2 * fullCount) expect(await save(), "a write waits for the eviction").toBe("ok");
     expect(await bed.flushed()).toEqual(files);
     expect(shortOf(await readFile(bed.at("f0")))).toBe(files.f0);
   }),
@@ -195,5 +195,19 @@ test("add refuses a store that cfs cannot write to safely, and leaves no object"
     await bed.addWritable({ url: "s3://bucket/new/prefix" });
     await expect(bed.add({ url: "s3://bucket/new/prefix", hasWriteBack: false })).rejects.toThrow("cannot get or lose write-back");
     expect([bed.bucket.objects, bed.bucket.writes.uploads.size]).toEqual([{}, 0]);
+  }),
+);
+
+test("the cache of a large bucket gives way to each write, and is no warning", slow, () =>
+  withOriginBed({ drives: 1, driveMiB: 400 }, async (bed) => {
+    const keys = Array.from({ length: 30 }, (_, at) => `set/${at}`);
+    for (const key of keys) bed.bucket.put(key, 40 * mib);
+    await bed.addWritable();
+    for (const key of keys) expect((await readFile(bed.at(key))).equals(computedBytes(key, 0, 40 * mib))).toBe(true);
+    expect((await bed.cfs("admin", "status")).stdout).not.toMatch(/drives are|is \d+ ?% full/);
+    await Promise.all([writeFile(join(bed.mnt, "own"), randomBytes(90 * mib), { flush: true }), appendFile(bed.at("set/20"), "end")]);
+    await bed.job("originFlush");
+    expect(bed.bucket.objectAt("set/20")?.sizeBytes).toBe(40 * mib + 3);
+    await expect(writeFile(bed.at("too large"), randomBytes(400 * mib), { flush: true })).rejects.toMatchObject({ code: "ENOSPC" });
   }),
 );

@@ -107,7 +107,7 @@ export interface WorkView {
   readonly packQueue: Pick<PackQueue, "bytes" | "length">;
   readonly packer: Pick<Packer, "segmentsPacked" | "hurry">;
   readonly compactor: Pick<Compactor, "segmentsCompacted" | "narrow" | "compact">;
-  readonly admission: Pick<WriteAdmission, "delayedMs" | "refused">;
+  readonly admission: Pick<WriteAdmission, "delayedMs" | "refused" | "awaitSpace">;
   readonly collector: Pick<GarbageCollector, "isAwaited">;
   readonly reclaimer: Pick<Reclaimer, "segmentsDropped">;
   readonly repairer: Pick<Repairer, "repaired" | "repairedBytes" | "progress">;

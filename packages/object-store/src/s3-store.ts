@@ -92,6 +92,7 @@ export class S3Store implements ObjectStore {
         region,
         requestHandler,
         followRegionRedirects: true,
+        cacheMiddleware: true,
         // A process that runs already finds new credentials in ~/.aws.
         ...{ ignoreCache: true },
         requestChecksumCalculation: "WHEN_REQUIRED",

@@ -120,7 +120,7 @@ export class DirectoryChanges {
     const { engine, clock } = this.#node.parts;
     const inos = await this.stock.inSlot(shardKeyOf(directory), files.length);
     const added = files.map((file, at) => ({ ...file, ino: inos[at] as InodeNumber }));
-    await engine.keep.leases.during([directory, ...gone.map(({ ino }) => ino)], async (_open, shards) => {
+    await this.#node.underLeases([directory, ...gone.map(({ ino }) => ino)], async (_open, shards) => {
       const [shard, number] = [shards.ofInode(directory), shardOf(directory, shards.count)];
       const removed = gone.map(({ name, ino }) => ({ name, ino, heir: engine.sharing.heirOf(ino, nobody) }));
       for (const { heir } of removed) if (heir !== null) await openSessionIn(shard, heir);
@@ -155,7 +155,7 @@ export class DirectoryChanges {
         return { name, isLocal: shard === home, ino: await this.stock.forDirectory(shard, Math.floor(hash / count)) };
       }),
     );
-    await engine.keep.leases.during([parent], async (_open, shards) => {
+    await this.#node.underLeases([parent], async (_open, shards) => {
       const make = async ({ name, ino }: Entry): Promise<unknown> => {
         if (!mayChange(name)) return null;
         const node = { parent, name, ino, kind: "directory", mode, umask: 0, rdev: 0, target: null } as const;
@@ -173,12 +173,12 @@ export class DirectoryChanges {
 
   /** With null the directory is unlisted. `isWanted` is asked in the turn of the proposal. */
   async markListed(directory: InodeNumber, skipped: SkippedKeys | null, isWanted = (): boolean => true): Promise<void> {
-    const { shards: present, keep } = this.#node.parts.engine;
+    const { shards: present } = this.#node.parts.engine;
     const found = this.#node.marked(directory);
     if (found === null) return;
     const commit = (shards: Shards): Promise<void> =>
       isWanted() ? changeOriginIn(shards, shardOf(directory, shards.count), { kind: "listed", directory, skipped }) : Promise.resolve();
-    if (isUnlisted(found.inode) !== (skipped === null)) return keep.leases.during([directory], (_open, shards) => commit(shards));
+    if (isUnlisted(found.inode) !== (skipped === null)) return this.#node.underLeases([directory], (_open, shards) => commit(shards));
     const old = this.#stateOf(directory).origins.skippedIn(found.mark.id, directory) ?? { count: 0, keys: [] };
     if (skipped !== null && JSON.stringify(old) !== JSON.stringify(skipped)) await commit(present);
   }
@@ -222,8 +222,8 @@ export class DirectoryChanges {
 
   /** A directory stays unless it is empty. `isWanted` is asked in the turn of the proposal. */
   async unlink(parent: InodeNumber, { name, ino }: Entry, isWanted: () => boolean): Promise<void> {
-    const { engine, clock } = this.#node.parts;
-    await engine.keep.leases.during([parent, ino], async (_open, shards) => {
+    const { clock } = this.#node.parts;
+    await this.#node.underLeases([parent, ino], async (_open, shards) => {
       const dirent = this.#node.marked(parent) && this.#stateOf(parent).dirent(parent, name);
       if (dirent?.ino !== ino || !isWanted()) return;
       const command = {

@@ -7,6 +7,7 @@ import { assert, CfsError, isDefect } from "@cfs/core";
 import { pieceOverheadBytes } from "@cfs/engine";
 import { originItemsMax, regionBytes, shardOf } from "@cfs/namespace";
 import type { OriginRange } from "@cfs/namespace";
+import type { Demand } from "./demand.ts";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
 
@@ -28,20 +29,23 @@ const gatherMs = 200;
 
 export class Fills {
   readonly #node: OriginNode;
+  readonly #demand: Demand;
   readonly #batches = new Map<string, Batch>();
 
-  constructor(node: OriginNode) {
+  constructor(node: OriginNode, demand: Demand) {
     this.#node = node;
+    this.#demand = demand;
   }
 
   get hasRoom(): boolean {
     const { capacity } = this.#node.parts.engine;
-    return !this.#node.isClosed && capacity.availableBytes > fillShareMin * capacity.report.emptyBytes;
+    return !this.#node.isClosed && !this.#demand.isAwaited && capacity.availableBytes > fillShareMin * capacity.report.emptyBytes;
   }
 
   /** Resolves with true when reads find the bytes in the file. */
   add(id: number, range: FetchedRange): Promise<boolean> {
-    if (!this.hasRoom) return Promise.resolve(false);
+    // A claim has waited for its space, as a write does.
+    if (!this.hasRoom && !this.#node.pinned.has(range.ino)) return Promise.resolve(false);
     const { engine, clock } = this.#node.parts;
     const shard = shardOf(range.ino, engine.shards.count);
     const key = `${id} ${shard}`;

@@ -31,6 +31,8 @@ export interface NamePage {
 }
 
 const etagBytesMax = 256;
+/** Of the key that `add` writes and deletes. No listing shows it. */
+export const probeName = ".cfs-probe-";
 
 export function bytesOfText(text: string): string {
   return Buffer.from(text).toString("latin1");
@@ -65,6 +67,7 @@ export function namesOf(prefix: string, { objects, prefixes }: KeyPage): NamePag
   }
   for (const { key, ...facts } of objects) {
     const name = key.slice(prefix.length);
+    if (name.startsWith(probeName)) continue;
     if (key.startsWith(prefix) && isUsableName(name) && isUsableObject(facts)) page.files.push({ name, ...facts });
     // Consoles make a folder by an empty object that has its prefix as the key.
     else if (key !== prefix || facts.sizeBytes > 0) page.skipped.push(key);

@@ -7,7 +7,17 @@
  */
 import { CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { hasWriteBack, isExported, isOwnName, listDirectory, mayImport, nameHash, originItemsMax, skippedKeysMax } from "@cfs/namespace";
+import {
+  hasWriteBack,
+  isExported,
+  isOwnName,
+  isUnlisted,
+  listDirectory,
+  mayImport,
+  nameHash,
+  originItemsMax,
+  skippedKeysMax,
+} from "@cfs/namespace";
 import type { NamedDirent, OriginMark } from "@cfs/namespace";
 import type { OriginBucket } from "./bucket.ts";
 import type { DirectoryChanges, Importer } from "./directory-changes.ts";
@@ -97,7 +107,7 @@ export class Listing {
       if (coming !== null) node.own(coming);
       team.mustLast();
       if (this.isVoid) return;
-      await this.#takePage(place, page, hadNames);
+      await this.#takePage(place, await this.#withoutGhosts(place, page), hadNames);
       if (coming !== null) onPage();
     }
     if (hadNames) await this.#removeUnseen(place);
@@ -105,6 +115,20 @@ export class Listing {
     for (const { name } of stillHidden) this.#skip(mark.key + name);
     team.mustLast();
     await changes.markListed(directory, this.#skipped, () => !this.isVoid);
+  }
+
+  /** Some stores go on listing a folder for a while after write-back has deleted its last key. */
+  async #withoutGhosts({ directory, mark, bucket, owner }: Place, page: KeyPage): Promise<KeyPage> {
+    const { node } = this.#parts;
+    if (owner.mayChange === undefined || isUnlisted(node.marked(directory)?.inode ?? { xattrNames: [] })) return page;
+    const { state } = node.parts.engine.shards.ofInode(directory);
+    const { directories } = namesOf(mark.key, { ...page, objects: [] });
+    const news = directories.filter((name) => owner.mayChange?.(name) === true && state.dirent(directory, name)?.kind !== "directory");
+    const prefixes = new Set(page.prefixes);
+    await inParallel(news, headsAtOnce, async (name) => {
+      if ((await bucket.firstKeys(`${mark.key}${name}/`, 1)).length === 0) prefixes.delete(`${mark.key}${name}/`);
+    });
+    return { ...page, prefixes: [...prefixes] };
   }
 
   async #takePage({ directory, mark, owner }: Place, page: KeyPage, hadNames: boolean): Promise<void> {

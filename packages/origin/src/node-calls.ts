@@ -24,6 +24,8 @@ export interface NodeReport {
   readonly sums: OriginSums & RequestCounts & SenderFigures;
   /** Empty without one. */
   readonly problem: string;
+  /** A writer waits for so much space. */
+  readonly awaitedBytes: number;
 }
 
 export interface NodeCalls {
@@ -52,12 +54,13 @@ export interface NodeCallsParts extends WriteBackParts {
 
 export const shownKeysMax = 100;
 
-function reportOf(node: OriginNode, id: number, sender: Sender | null): NodeReport {
+function reportOf({ node, demand }: NodeCallsParts, id: number, sender: Sender | null): NodeReport {
   const stored = sumOf([noOriginSums, ...node.parts.engine.shards.list.map(({ state }) => state.origins.sums(id))]);
   const error = sender?.problem ?? node.openBucket(id)?.problem ?? null;
   const next = error?.details["next"];
   return {
     sums: { ...stored, ...node.countsOf(id), ...(sender?.figures ?? { lagMs: 0, conflictCount: 0 }) },
+    awaitedBytes: demand.awaitedBytes,
     problem: error === null ? "" : next === undefined ? error.text : `${error.text}; ${next}`,
   };
 }
@@ -82,13 +85,14 @@ export function nodeCalls(parts: NodeCallsParts): NodeCalls {
   const { engine, clock } = node.parts;
   const senders = new Map<number, Sender>();
   const senderOf = (id: number): Sender => senders.get(id) ?? (senders.set(id, new Sender(parts, id)).get(id) as Sender);
+  parts.demand.unsentBytesOf = (id) => senders.get(id)?.unsentBytes ?? 0;
   return {
     originReports: (ids) => {
       node.keepOnly(ids);
       node.recheckBuckets();
       for (const id of senders.keys()) if (!ids.includes(id)) senders.delete(id);
       for (const { id, writer } of node.settings) if (writer !== undefined && ids.includes(id)) senderOf(id).wake();
-      return ids.map((id) => reportOf(node, id, senders.get(id) ?? null));
+      return ids.map((id) => reportOf(parts, id, senders.get(id) ?? null));
     },
     originSkipped: async (id) => {
       const keys: string[] = [];
@@ -101,7 +105,7 @@ export function nodeCalls(parts: NodeCallsParts): NodeCalls {
     originProbe: (...what) => errorOfProbe(node, ...what),
     originMake: (parent, name, owner) => changes.makeDirectories(parent, [name], owner),
     originMarkTop: (directory, mark, hasWriteBack) =>
-      engine.keep.leases.during([directory], async (_open, shards) => {
+      node.underLeases([directory], async (_open, shards) => {
         // The call may come twice.
         if ((node.marked(directory)?.mark.id ?? null) === (mark?.id ?? null)) return;
         await changeOriginIn(shards, shardOf(directory, shards.count), {

@@ -8,6 +8,7 @@ import type { InodeNumber } from "@cfs/core";
 import { withinMemory } from "@cfs/core";
 import type { CallsOf, Worker } from "@cfs/engine";
 import { ByteBudget } from "@cfs/storage";
+import { Demand } from "./demand.ts";
 import { DirectoryChanges } from "./directory-changes.ts";
 import { DirectoryLooks } from "./directory-looks.ts";
 import { Fetcher } from "./fetcher.ts";
@@ -35,13 +36,15 @@ export class OriginHost {
     const node = (this.node = new OriginNode(parts));
     const changes = (this.changes = new DirectoryChanges(node));
     const looks = (this.#looks = new DirectoryLooks({ node, changes }));
-    const fills = (this.#fills = new Fills(node));
+    const demand = new Demand(node);
+    const fills = (this.#fills = new Fills(node, demand));
     const fetcher = new Fetcher({ node, fills, onChanged: (ino) => this.#follow(ino) });
     const [claims, budget] = [new Claims(node, fetcher), new ByteBudget(Math.max(16 << 20, withinMemory(256 << 20, 1 / 12)))];
-    this.callsOf = engine.shards.offer(nodeCalls({ node, changes, looks, fetcher, claims, budget, copies: new Set() }));
+    this.callsOf = engine.shards.offer(nodeCalls({ node, changes, looks, fetcher, claims, budget, demand, copies: new Set() }));
     this.keeper = new OriginKeeper(node, this.callsOf);
     engine.origin = {
       read: (range, cut) => fetcher.read(range, cut),
+      comingBytes: (awaitedBytes) => demand.comingBytes(awaitedBytes),
       look: (ino, name, isForWrite) => (isForWrite === true ? claims.ask(ino) : looks.look(ino, name)),
     };
     engine.shards.onRoster(() => this.wake());

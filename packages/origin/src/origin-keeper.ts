@@ -18,6 +18,10 @@ export type OriginReport = NodeReport & { readonly setting: OriginSetting };
 
 /** Of the usable space. Origins give bytes back until so much is free for other files. */
 const freeShareMin = 2 * fillShareMin;
+/**
+ * The same while a writer waits. Each round of evictions takes `freeingMs`, so it must be large.
+ */
+const awaitedShare = 0.4;
 /** The drives show evicted bytes as free within this time. */
 const freeingMs = 20_000;
 const reviewMs = 10_000;
@@ -73,7 +77,12 @@ export class OriginKeeper {
       const own = nodes.map(({ node, reports }) => ({ node, ...(reports[at] as NodeReport) }));
       const failing = own.find(({ problem }) => problem !== "");
       const problem = failing === undefined ? "" : nodes.length === 1 ? failing.problem : `server ${failing.node}: ${failing.problem}`;
-      return { setting, sums: sumOf(own.map(({ sums }) => sums)), problem };
+      return {
+        setting,
+        sums: sumOf(own.map(({ sums }) => sums)),
+        problem,
+        awaitedBytes: Math.max(...own.map(({ awaitedBytes }) => awaitedBytes)),
+      };
     }));
   }
 
@@ -105,7 +114,9 @@ export class OriginKeeper {
     this.#evictions = this.#evictions.filter((one) => timeMs - one.timeMs < freeingMs);
     const freeBytes = this.#evictions.reduce((sum, { bytes }) => sum + bytes, engine.capacity.availableBytes);
     const allBytes = reports.reduce((sum, { sums }) => sum + sums.cachedBytes, 0);
-    const ofSpace = (freeShareMin * engine.capacity.report.emptyBytes - freeBytes) / Math.max(1, allBytes);
+    const awaitedBytes = Math.max(0, ...reports.map((report) => report.awaitedBytes));
+    const wantedBytes = awaitedBytes + (awaitedBytes > 0 ? awaitedShare : freeShareMin) * engine.capacity.report.emptyBytes;
+    const ofSpace = (wantedBytes - freeBytes) / Math.max(1, allBytes);
     for (const { setting, sums } of reports.filter((one) => one.sums.queuedBytes > 0)) {
       const ofSize = setting.sizeBytes === 0 ? 0 : 1 - setting.sizeBytes / Math.max(1, sums.cachedBytes);
       const share = Math.min(1, Math.max(0, ofSpace, ofSize));

@@ -82,6 +82,24 @@ export class OriginNode {
     return inode && mark && { inode, mark };
   }
 
+  /**
+   * Those of the present roster. The shard of the inode may have left this node since it was found.
+   */
+  shardsWith(ino: InodeNumber): Shards {
+    const { pinned } = this.parts.engine.shards;
+    if (!pinned.hasInode(ino)) throw new CfsError("AGAIN", `inode ${ino} has left this server`);
+    return pinned;
+  }
+
+  /** No mount changes or caches the inodes meanwhile. This node serves the first one. */
+  async underLeases<Result>(
+    inos: readonly InodeNumber[],
+    work: (open: ReadonlySet<InodeNumber>, shards: Shards) => Promise<Result>,
+  ): Promise<Result> {
+    this.shardsWith(inos[0] as InodeNumber);
+    return this.parts.engine.keep.leases.during(inos, work);
+  }
+
   async bucketOf(id: number): Promise<OriginBucket> {
     const setting = await this.settingOf(id);
     if (this.isClosed) throw new CfsError("AGAIN", "this server does not serve any more");

@@ -5,6 +5,7 @@
  * It checks the answer itself, because a store may ignore `If-Match` and `Range`.
  */
 import type { Readable } from "node:stream";
+import { setFlagsFromString } from "node:v8";
 import { CfsError, shownName } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { bodyOf, Breaker, S3Store, statusOf } from "@cfs/object-store";
@@ -190,6 +191,9 @@ export class S3Bucket implements OriginBucket {
     if (this.#isClosed) return Promise.reject(new CfsError("AGAIN", "the server has closed its connection to the bucket"));
     const { url, endpoint, region, profile } = this.access;
     const options = { endpoint: endpoint || undefined, region: region || undefined, profile: profile || undefined, timeoutMs };
+    // V8 would collect its whole heap for each 64 MiB of buffers, which doubles the cost of a
+    // stream.
+    if (this.#store === null) setFlagsFromString("--external-memory-accounted-in-global-limit");
     this.#store ??= S3Store.open({ url: `s3://${partsOfUrl(url).bucket}`, ...options });
     return this.#store.catch((reason: unknown) => {
       this.#store = null;

@@ -62,13 +62,12 @@ export class Claims {
   }
 
   async #claim(ino: InodeNumber): Promise<void> {
-    const { leases } = this.#node.parts.engine.keep;
     for (let attempt = 1, found = this.#backed(ino); found !== null; attempt++, found = this.#backed(ino)) {
       if (attempt > attemptsMax) throw new CfsError("IO", `the drives do not keep the bytes of ${shownName(found.mark.key)}`);
       if (lacksBytes(found.inode)) await this.#fetch(found);
       const change = { kind: "step", id: found.mark.id, step: { kind: "claim", ino } } as const;
       const claim = (): Promise<boolean> =>
-        leases.during(
+        this.#node.underLeases(
           [ino],
           async (_open, shards) => (await unless(["BUSY"], () => changeOriginIn(shards, shardOf(ino, shards.count), change))) !== null,
         );
@@ -77,13 +76,21 @@ export class Claims {
   }
 
   async #fetch({ inode: { ino, sizeBytes, allocatedBytes }, mark }: Marked): Promise<void> {
-    const { capacity, shards } = this.#node.parts.engine;
+    const { capacity, cost, work } = this.#node.parts.engine;
     const what = `${shownName(mark.key)} must be fetched whole before it changes, and has ${formatBytes(sizeBytes)}`;
-    const roomBytes = capacity.availableBytes + shards.ofInode(ino).state.origins.sums(mark.id).cachedBytes - allocatedBytes;
     if (sizeBytes > writtenBytesMax) throw new CfsError("FILE_TOO_LARGE", what);
-    if (sizeBytes - allocatedBytes > roomBytes) throw new CfsError("NO_SPACE", what, { details: { next: "free some space" } });
+    const awaitSpace = async (needBytes: number): Promise<void> => {
+      const costBytes = Math.ceil(needBytes * cost.writeFactor);
+      while (capacity.availableBytes < costBytes)
+        if (this.#node.isClosed || !(await work.admission.awaitSpace(costBytes)))
+          throw new CfsError("NO_SPACE", what, { details: { next: "free some space" } });
+    };
+    await awaitSpace(sizeBytes - allocatedBytes);
     try {
-      await inParallel(warmStepsOf([{ ino, sizeBytes }]), largeWarmsAtOnce, (range) => this.#fetcher.warm(range));
+      await inParallel(warmStepsOf([{ ino, sizeBytes }]), largeWarmsAtOnce, async (range) => {
+        await awaitSpace(Math.min(range.lengthBytes, sizeBytes - (this.#backed(ino)?.inode.allocatedBytes ?? sizeBytes)));
+        await this.#fetcher.warm(range);
+      });
     } catch (reason) {
       // A program has cut the file to nothing meanwhile, or has removed it.
       if (this.#backed(ino)?.mark.serial === mark.serial) throw reason;

@@ -49,7 +49,8 @@ export async function moveToConflicts(errand: Errand, ino: InodeNumber, key: str
       ? { name, ino: winnerIno, sizeBytes: found.sizeBytes, mtime: found.mtime, etag: found.etag }
       : null;
   const step = { kind: "conflict", directory, ino, key, folder, winner, uid, gid } as const;
-  const isMoved = await errand.underLeases([directory, folder, ino], () => errand.take({ ...step, time: errand.time }, [key]));
+  const isMoved = await node.underLeases([directory, folder, ino], () => errand.take({ ...step, time: errand.time }, [key]));
   if (isMoved) node.parts.logger.warn("a file of an origin has a conflict", { origin: shownName(path), key: shownName(key) });
+  if (isMoved && found === null) node.own(errand.parts.looks.check(directory, name));
   return isMoved;
 }

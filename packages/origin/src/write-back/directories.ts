@@ -2,8 +2,10 @@
  * Sends a directory: a renamed one hands that on to its entries, and an empty one gets an object.
  */
 import type { InodeNumber } from "@cfs/core";
+import { shownName } from "@cfs/core";
 import { isExported, isUnlisted, keyBytesMax, listDirectory, originItemsMax } from "@cfs/namespace";
 import type { Errand } from "./errand.ts";
+import { NotYet } from "./errands.ts";
 
 async function follow(errand: Errand, directory: InodeNumber): Promise<boolean> {
   for (let cookie = 0; ;) {
@@ -13,6 +15,15 @@ async function follow(errand: Errand, directory: InodeNumber): Promise<boolean> 
     if (!isTaken || last === undefined) return isTaken;
     ({ cookie } = last);
   }
+}
+
+async function putMarker(errand: Errand, key: string): Promise<void> {
+  if ((await errand.writes.put({ key, oldEtag: "", token: errand.parts.node.newToken() }, new Uint8Array(0))) !== null) return;
+  const [first] = await errand.bucket.firstKeys(key, 1);
+  if (first !== undefined && (first.key === key || errand.own(first.key) === null)) return;
+  throw new NotYet("IO", `the store refuses an object for the empty directory ${shownName(key)}`, {
+    details: { next: "put a file into that directory, or remove it" },
+  });
 }
 
 /** `key` is its final prefix. False if it must wait for other work. */
@@ -27,8 +38,7 @@ export async function sendDirectory(errand: Errand, ino: InodeNumber, key: strin
   }
   if (inode.entryCount === 0 && isExported(key) && key.length <= keyBytesMax) {
     if (errand.isHeld(key)) return false;
-    // After a refusal it has one already.
-    await errand.writes.put({ key, oldEtag: "", token: node.newToken() }, new Uint8Array(0));
+    await putMarker(errand, key);
   }
   return errand.take({ kind: "sent", ino, key: "", etag: "", serial: errand.serial, time: errand.time }, [key]);
 }

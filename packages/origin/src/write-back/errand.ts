@@ -10,6 +10,7 @@ import { originMarkOf, shardOf } from "@cfs/namespace";
 import type { Inode, KvState, Moment, OwnKey, UnsentInode, WriteBackStep } from "@cfs/namespace";
 import type { ByteBudget } from "@cfs/storage";
 import type { BucketWrites, OriginBucket } from "../bucket.ts";
+import type { Demand } from "../demand.ts";
 import type { DirectoryChanges } from "../directory-changes.ts";
 import type { DirectoryLooks } from "../directory-looks.ts";
 import { changeOriginIn } from "../origin-node.ts";
@@ -23,6 +24,7 @@ export interface WriteBackParts {
   readonly changes: DirectoryChanges;
   readonly looks: DirectoryLooks;
   readonly claims: Claims;
+  readonly demand: Demand;
   /** For the bytes on their way to all buckets. */
   readonly budget: ByteBudget;
   /** The frozen copies that uploads of this node use. */
@@ -41,7 +43,7 @@ export class Errand {
     this.parts = parts;
     this.setting = setting;
     this.bucket = bucket;
-    this.#shards = parts.node.parts.engine.shards.pinned;
+    this.#shards = parts.node.shardsWith(setting.root);
     this.serial = this.state.origins.sums(setting.id).serial;
   }
 
@@ -93,10 +95,5 @@ export class Errand {
     shards.team.mustLast();
     for (const key of endedKeys) this.parts.node.fences.note(id, key);
     return (await unless(["BUSY"], () => changeOriginIn(shards, shardOf(root, shards.count), { kind: "step", id, step }))) !== null;
-  }
-
-  /** No mount changes or caches the inodes meanwhile. */
-  underLeases<Result>(inos: readonly InodeNumber[], work: (open: ReadonlySet<InodeNumber>) => Promise<Result>): Promise<Result> {
-    return this.parts.node.parts.engine.keep.leases.during(inos, work);
   }
 }

@@ -16,6 +16,9 @@ export interface Task {
   readonly run: () => Promise<boolean>;
 }
 
+/** Some stores keep an empty folder for a minute or two, and refuse its keys meanwhile. */
+export class NotYet extends CfsError {}
+
 interface Failure {
   readonly error: CfsError;
   /** In a row. */
@@ -27,7 +30,7 @@ const runningMax = 64;
 const largeMax = 4;
 const [pauseMinMs, pauseMaxMs] = [250, 10_000];
 /** So many failures in a row are a problem. */
-const failuresMin = 3;
+const [failuresMin, notYetMin] = [3, 24];
 
 export class Errands {
   /** Tasks that have done something. */
@@ -61,7 +64,10 @@ export class Errands {
 
   problemOf(subject: Subject): CfsError | null {
     const failure = this.#failures.get(subject);
-    return (failure !== undefined && failure.count >= failuresMin ? failure : this.#outage)?.error ?? null;
+    return (
+      (failure !== undefined && failure.count >= (failure.error instanceof NotYet ? notYetMin : failuresMin) ? failure : this.#outage)
+        ?.error ?? null
+    );
   }
 
   /** All tasks get new attempts. */
@@ -102,7 +108,7 @@ export class Errands {
     } catch (reason) {
       if (isDefect(reason) || isPassing(reason)) throw reason;
       this.#failures.set(subject, this.#after(this.#failures.get(subject), CfsError.from(reason)));
-      this.#streak = this.#after(this.#streak, CfsError.from(reason));
+      if (!(reason instanceof NotYet)) this.#streak = this.#after(this.#streak, CfsError.from(reason));
       throw reason;
     } finally {
       for (const one of task.subjects) this.#busy.delete(one);

@@ -3,12 +3,13 @@
  *
  * Invariant: an upload replaces only the version that cfs has seen, or one of its own uploads.
  */
-import { CfsError, shownName, unless } from "@cfs/core";
+import { shownName, unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isBacked, isExported, keyBytesMax } from "@cfs/namespace";
 import type { Upload } from "../bucket.ts";
 import { moveToConflicts } from "./conflicts.ts";
 import type { Errand } from "./errand.ts";
+import { NotYet } from "./errands.ts";
 import { freeObject } from "./holders.ts";
 import { Transfer } from "./transfers.ts";
 
@@ -42,7 +43,10 @@ async function afterRefusal(errand: Errand, ino: InodeNumber, { key, oldEtag, to
   const etag = found?.etag ?? "";
   if (isLost || (found !== null && found.token !== token && etag !== oldEtag)) return moveToConflicts(errand, ino, key, found);
   if (etag !== oldEtag) return errand.take({ kind: "learn", key, etag });
-  throw new CfsError("IO", `the store refuses ${shownName(key)}, although its condition holds`, {
-    details: { next: "check whether another program writes this key all the time" },
+  // Some stores cannot have a key beside a folder of its name.
+  const [below] = found === null && errand.own(`${key}/`) === null ? await errand.bucket.firstKeys(`${key}/`, 1) : [];
+  if (below !== undefined) return moveToConflicts(errand, ino, key, null);
+  throw new NotYet("IO", `the store refuses ${shownName(key)}, although its condition holds`, {
+    details: { next: "check whether the store has a folder of that name, or another program keeps writing the key" },
   });
 }

@@ -39,7 +39,7 @@ export async function withFrozen<Result>(
   const [copy] = (await changes.stock.inSlot(shardKeyOf(ino), 1)) as [InodeNumber];
   copies.add(copy);
   try {
-    const isWhole = await errand.underLeases([ino], async () => {
+    const isWhole = await errand.parts.node.underLeases([ino], async () => {
       for (
         let offsetBytes = 0;
         offsetBytes === 0 || offsetBytes < (errand.state.inode(ino)?.sizeBytes ?? Infinity);

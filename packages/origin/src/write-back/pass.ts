@@ -2,9 +2,9 @@
  * One pass over the records of an origin. It starts an errand for each that is due, and does not
  * wait for its end, so a large upload holds up no other.
  */
-import { msOf, slicesOf } from "@cfs/core";
+import { msOf } from "@cfs/core";
 import type { CfsError, InodeNumber } from "@cfs/core";
-import { finalKeyOf, originItemsMax } from "@cfs/namespace";
+import { finalKeyOf, isBacked, originItemsMax } from "@cfs/namespace";
 import type { OwnKey, UnsentInode, Waiting } from "@cfs/namespace";
 import { nobody } from "../directory-changes.ts";
 import { deleteKey } from "./deletions.ts";
@@ -18,7 +18,6 @@ import { unfrozenBytesMax } from "./frozen-file.ts";
 const quietMs = 5_000;
 const delayMsMax = 60_000;
 const pageRecords = 256;
-const releasesMax = 16 * originItemsMax;
 
 export class Pass {
   /** The bucket has all changes before this one. */
@@ -27,7 +26,10 @@ export class Pass {
   problem: CfsError | null = null;
   recordCount = 0;
   /** Local files that are in the bucket, and can become backed. */
-  readonly clean: InodeNumber[] = [];
+  readonly #clean: InodeNumber[] = [];
+  cleanBytes = 0;
+  /** Of the dirty files whose upload frees no space. */
+  keptBytes = 0;
   readonly #errands: Errands;
   readonly #newErrand: () => Errand;
   readonly #isHurried: () => boolean;
@@ -50,6 +52,7 @@ export class Pass {
       for (const { ino, ...entry } of page) await this.#seeInode(ino, entry);
       page = await errand.state.origins.unsent.listInodes(id, page.at(-1)?.ino ?? 0, pageRecords);
     }
+    await this.#release();
     const hasInodes = this.recordCount > 0 || this.oldestSerial <= errand.serial;
     for (let page = await errand.state.origins.unsent.listKeys(id, "", pageRecords); page.length > 0;) {
       for (const { key, ...own } of page) await this.#seeKey(key, own, hasInodes);
@@ -57,7 +60,6 @@ export class Pass {
     }
     for (const copy of await errand.state.origins.unsent.listCopies(id))
       if (!errand.parts.copies.has(copy)) await errand.take({ kind: "thaw", copy });
-    this.#release();
   }
 
   /** Notes the change. True if it is due. */
@@ -66,13 +68,23 @@ export class Pass {
     this.oldestSerial = Math.min(this.oldestSerial, firstSerial);
     this.oldestMs = Math.min(this.oldestMs, firstMs);
     this.problem ??= this.#errands.problemOf(subject);
+    // Else a pass beside a fast writer would never end.
+    if (firstSerial > this.#errand.serial) return false;
     // The times are those of the mounts, whose clocks may be ahead.
     return this.#isHurried() || Math.abs(nowMs - lastMs) >= quietMs || nowMs - firstMs >= delayMsMax;
   }
 
-  async #seeInode(ino: InodeNumber, { waiting }: UnsentInode): Promise<void> {
+  async #seeInode(ino: InodeNumber, { waiting, sizeBytes }: UnsentInode): Promise<void> {
     this.recordCount++;
-    if (waiting === null) return this.#seeClean(ino);
+    const { claims, node, demand } = this.#errand.parts;
+    const isOpen = node.parts.engine.sharing.heirOf(ino, nobody) !== null;
+    if (waiting === null) {
+      if (isOpen || (claims.isRecent(ino) && (!this.#isHurried() || demand.isAwaited))) return;
+      this.cleanBytes += sizeBytes;
+      if (this.#clean.push(ino) === originItemsMax) await this.#release();
+      return;
+    }
+    if (isOpen || (demand.isAwaited && isBacked(this.#errand.state.inode(ino) ?? { xattrNames: [] }))) this.keptBytes += sizeBytes;
     if (!this.#see(ino, waiting)) return;
     while (this.#errands.isFull) await this.#errands.nextEnd;
     const errand = this.#newErrand();
@@ -84,12 +96,6 @@ export class Pass {
     this.#errands.start({ subjects: [ino, key], serial: waiting.firstSerial, isLarge, run: () => send(errand, ino, key) });
   }
 
-  #seeClean(ino: InodeNumber): void {
-    const { claims, node } = this.#errand.parts;
-    const isUsed = node.parts.engine.sharing.heirOf(ino, nobody) !== null || (claims.isRecent(ino) && !this.#isHurried());
-    if (!isUsed && this.clean.length < releasesMax) this.clean.push(ino);
-  }
-
   async #seeKey(key: string, { gone }: OwnKey, hasInodes: boolean): Promise<void> {
     this.recordCount++;
     if (gone === null ? hasInodes : !this.#see(key, gone)) return;
@@ -99,18 +105,18 @@ export class Pass {
     this.#errands.start({ subjects: [key], serial: gone?.firstSerial ?? Infinity, isLarge: false, run });
   }
 
-  #release(): void {
-    if (this.clean.length === 0) return;
+  async #release(): Promise<void> {
+    const inos = this.#clean.splice(0);
+    if (inos.length === 0) return;
+    while (this.#errands.isFull) await this.#errands.nextEnd;
     const errand = this.#newErrand();
-    const run = async (): Promise<boolean> => {
-      for (const inos of slicesOf(this.clean, originItemsMax))
-        await errand.underLeases(inos, (open) => {
-          const keys = inos.flatMap((ino) => keyOfLocal(errand, ino));
-          return errand.take({ kind: "release", inos: inos.filter((ino) => !open.has(ino)), time: errand.time }, keys);
-        });
-      return true;
-    };
-    this.#errands.start({ subjects: [""], serial: Infinity, isLarge: false, run });
+    const run = (): Promise<boolean> =>
+      errand.parts.node.underLeases(inos, (open) => {
+        const keys = inos.flatMap((ino) => keyOfLocal(errand, ino));
+        return errand.take({ kind: "release", inos: inos.filter((ino) => !open.has(ino)), time: errand.time }, keys);
+      });
+    // No key begins with a slash.
+    this.#errands.start({ subjects: [`/${inos[0]}`], serial: Infinity, isLarge: false, run });
   }
 }
 

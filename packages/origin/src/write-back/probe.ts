@@ -1,6 +1,7 @@
 /** Shows that a server may write to a bucket, and that the store obeys each condition. */
 import { CfsError, shownText } from "@cfs/core";
 import type { OriginBucket, Upload } from "../bucket.ts";
+import { probeName } from "../keys.ts";
 import { partsOfUrl } from "../settings.ts";
 
 const wrongEtag = "0".repeat(32);
@@ -8,7 +9,7 @@ const wrongEtag = "0".repeat(32);
 /** It uses one key of its own, and deletes it. */
 export async function probeWrites(bucket: OriginBucket, token: string): Promise<void> {
   const { writes, access } = bucket;
-  const key = `${partsOfUrl(access.url).prefix}.cfs-probe-${token}`;
+  const key = `${partsOfUrl(access.url).prefix}${probeName}${token}`;
   const must = (isSo: boolean, fault: string): void => {
     if (isSo) return;
     throw new CfsError("NOT_SUPPORTED", `the store of ${shownText(access.url)} ${fault}, so cfs could destroy what other programs write`, {

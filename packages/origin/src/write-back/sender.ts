@@ -89,6 +89,13 @@ export class Sender {
     });
   }
 
+  /** Of the local files that can become backed without the help of a program or a person. */
+  get unsentBytes(): number {
+    if (!this.#hasWork || this.problem !== null) return 0;
+    const { cleanBytes = 0, keptBytes = 0 } = this.#last ?? {};
+    return cleanBytes + Math.max(0, (this.#state?.origins.sums(this.#id).dirtyBytes ?? 0) - keptBytes);
+  }
+
   get figures(): SenderFigures {
     const [state, setting] = [this.#state, this.#setting];
     if (state === null || setting === undefined) return { lagMs: 0, conflictCount: 0 };
@@ -112,7 +119,7 @@ export class Sender {
 
   async #run(): Promise<void> {
     const { node } = this.#parts;
-    const isHurried = (): boolean => this.#nowMs < this.#hurryUntilMs;
+    const isHurried = (): boolean => this.#nowMs < this.#hurryUntilMs || this.#parts.demand.isAwaited;
     for (let doneCount = -1; this.#hasWork;) {
       const [setting, bucket] = [await node.settingOf(this.#id), await node.bucketOf(this.#id)];
       const pass = new Pass(this.#errands, () => new Errand(this.#parts, setting, bucket), isHurried);

@@ -69,6 +69,8 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
   readonly noticeReasons?: readonly Reason[];
   readonly siteReasons?: readonly Reason[];
   readonly originReasons?: readonly Reason[];
+  /** The cached bytes of origins, which give way to any write. */
+  readonly evictableBytes?: number;
   readonly storageReasons?: readonly Reason[];
   readonly numberReasons?: readonly Reason[];
   readonly keyReasons?: readonly Reason[];
@@ -257,8 +259,8 @@ function noRedundancyReason({ drives }: HealthFacts): Reason {
 }
 
 /** A write that does not fit takes nothing. So a rest below the size of one write can stay. */
-function isFull({ availableBytes, emptyBytes }: HealthFacts): boolean {
-  return availableBytes <= Math.min(1 << 20, emptyBytes / 100);
+function isFull({ availableBytes, evictableBytes = 0, emptyBytes }: HealthFacts): boolean {
+  return availableBytes + evictableBytes <= Math.min(1 << 20, emptyBytes / 100);
 }
 
 function lowSpaceReason(facts: HealthFacts): Reason {
@@ -287,8 +289,9 @@ function warningsOf(facts: HealthFacts): Reason[] {
         }),
       );
   }
-  const isLow = facts.availableBytes < (1 - nearFullShare) * facts.emptyBytes;
-  if (!isFull(facts) && (isLow || !facts.areDrivesUnequal)) found.push(...fullDriveReasons(facts));
+  const lackingBytes = (1 - nearFullShare) * facts.emptyBytes - facts.availableBytes;
+  const isLow = lackingBytes > (facts.evictableBytes ?? 0);
+  if (!isFull(facts) && (isLow || (!facts.areDrivesUnequal && !facts.evictableBytes))) found.push(...fullDriveReasons(facts));
   if (facts.layout?.m === 0) found.push(noRedundancyReason(facts));
   if (facts.repairQueued > 0)
     found.push(

@@ -245,7 +245,7 @@ export class NodeStatus {
     });
   }
 
-  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site" | "origin" | "key"}Reasons`> {
+  #reasonsOfParts(): Pick<HealthFacts, `${"epoch" | "time" | "upgrade" | "notice" | "site" | "origin" | "key"}Reasons` | "evictableBytes"> {
     const { time, upgrade, notices, sites, origins, reports } = this.#parts;
     const lockedKeys = reports.nodes.map((node) => reports.of(node)?.lockedKeys ?? []);
     return {
@@ -255,6 +255,7 @@ export class NodeStatus {
       noticeReasons: notices.reasons,
       siteReasons: sites.reasons,
       originReasons: originReasons(origins.origins),
+      evictableBytes: origins.origins.reduce((sum, { cachedBytes }) => sum + cachedBytes, 0),
       keyReasons: lockedKeyReasons(lockedKeys, this.#options.clusterId),
     };
   }

@@ -11,11 +11,13 @@ import type { Capacity } from "@cfs/drives";
 import { rulesWithWasteLists } from "@cfs/namespace";
 import type { Shards } from "../../shards/shards.ts";
 import type { CallsOf } from "../../shards/team.ts";
+import type { OriginHooks } from "../origin-hooks.ts";
 
 export interface WriteAdmissionParts {
   readonly shards: Pick<Shards, "team" | "offer" | "map">;
   readonly capacity: Pick<Capacity, "availableBytes" | "lendableBytes" | "report" | "refresh">;
   readonly collector: { readonly isBehind: boolean; hurry(): void; comingBytes(): Promise<number> };
+  readonly origin?: () => Pick<OriginHooks, "comingBytes"> | null;
   readonly journal: { pace(): Promise<void> | null };
   /** What waits for the packer. */
   readonly queue: { readonly bytes: number };
@@ -23,7 +25,8 @@ export interface WriteAdmissionParts {
 }
 
 interface GarbageCalls {
-  comingBytes(isAwaited: boolean): Promise<number>;
+  /** A node before 0.5.0 names no bytes. */
+  comingBytes(isAwaited: boolean, awaitedBytes?: number): Promise<number>;
 }
 
 /** Writers may use the free space up in this time. So their rate falls to that of the collector. */
@@ -47,7 +50,8 @@ export class WriteAdmission {
   /** All writers that wait share one question to the nodes, and one pause. */
   #look: Promise<number> | null = null;
   #pause: Promise<void> | null = null;
-  #isAwaited = false;
+  /** By the largest writer that waits. */
+  #awaitedBytes = 0;
   #paidUntilMs = 0;
   #unmeasured: { readonly since: unknown; bytes: number } = { since: null, bytes: 0 };
   #refusal = { error: "", atMs: -Infinity };
@@ -58,9 +62,11 @@ export class WriteAdmission {
     const { shards, collector } = parts;
     this.#parts = parts;
     this.#callsOf = shards.offer<GarbageCalls>({
-      comingBytes: (isAwaited) => {
+      comingBytes: async (isAwaited, awaitedBytes = 0) => {
         if (isAwaited) collector.hurry();
-        return collector.comingBytes();
+        // First, so that what is evicted meanwhile is in one of both figures.
+        const cachedBytes = parts.origin?.()?.comingBytes(awaitedBytes) ?? 0;
+        return cachedBytes + (await collector.comingBytes());
       },
     });
   }
@@ -105,7 +111,7 @@ export class WriteAdmission {
     const comingBytes = await (this.#look ??= this.#askAll().finally(() => (this.#look = null)));
     if (capacity.availableBytes >= bytes) return true;
     if (capacity.availableBytes + comingBytes < bytes) return false;
-    this.#isAwaited = true;
+    this.#awaitedBytes = Math.max(this.#awaitedBytes, bytes);
     await (this.#pause ??= pause(clock, lookMs).then(() => {
       this.#pause = null;
       this.delayedMs += lookMs;
@@ -137,12 +143,12 @@ export class WriteAdmission {
   async #askAll(): Promise<number> {
     const { shards, capacity } = this.#parts;
     const { team } = shards;
-    const isAwaited = this.#isAwaited;
-    this.#isAwaited = false;
+    const awaitedBytes = this.#awaitedBytes;
+    this.#awaitedBytes = 0;
     try {
       team.mustLast();
       const nodes = (shards.map?.rulesVersion ?? 1) >= rulesWithWasteLists ? team.present : [team.self];
-      const coming = await Promise.all(nodes.map((node) => this.#callsOf(node).comingBytes(isAwaited)));
+      const coming = await Promise.all(nodes.map((node) => this.#callsOf(node).comingBytes(awaitedBytes > 0, awaitedBytes)));
       // Last, so that what was freed meanwhile is in one of both figures.
       await capacity.refresh();
       return coming.reduce((sum, bytes) => sum + bytes, 0);
