@@ -8,6 +8,7 @@ import type { BucketAccess, BucketWrites, KeyPage, OriginBucket, Upload } from "
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
+import { SafetyViolation } from "../violation.ts";
 
 export interface StoredVersion {
   readonly bytes: Buffer;
@@ -39,6 +40,8 @@ export class OriginStore {
   slowRate = 0;
   /** A request of cfs replaces or deletes this version. */
   onLoss: (key: string, version: StoredVersion) => void = () => undefined;
+  /** cfs has no right to change an object now. */
+  isGuarded = false;
   readonly #sim: Simulation;
   readonly #random: SimRandom;
   #count = 0;
@@ -59,6 +62,7 @@ export class OriginStore {
 
   #change({ key, oldEtag, token }: Upload, bytes: Uint8Array | null, suffix = ""): string | null {
     const old = this.objects.get(key);
+    if (this.isGuarded) this.#sim.fail(new SafetyViolation("a restored cluster pauses", `it has changed ${key}`));
     if (this.obeysConditions && (old?.etag ?? "") !== oldEtag) return null;
     if (old !== undefined) this.onLoss(key, old);
     return this.set(key, bytes, token, suffix);

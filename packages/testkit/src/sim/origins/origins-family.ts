@@ -38,6 +38,8 @@ const callTimeoutUs = 20e6;
 const planted: Readonly<Record<string, (run: OriginsRun) => void>> = {
   /** Requests go without their conditions. */
   writeBlindly: ({ store }) => void (store.obeysConditions = false),
+  /** A restored cluster takes itself for the first one. */
+  writeAfterRestore: (run) => void (run.onHost = ({ node }) => void Object.assign(node.parts, { clusterId })),
   /** An old answer of the bucket counts as a new one. */
   listWithoutFence: (run) => void (run.onHost = ({ node }) => void (node.fences.note = () => undefined)),
 };
@@ -50,6 +52,7 @@ class OriginsRun {
   checkCount = 0;
   faultCount = 0;
   program: OriginProgram | null = null;
+  #clusterId = clusterId;
   readonly #random: SimRandom;
   readonly #isAlone: boolean;
   readonly #hosts = new WeakMap<OpenEngine["workers"], OriginHost>();
@@ -73,7 +76,7 @@ class OriginsRun {
       const host = new OriginHost({
         ...parts,
         engine,
-        clusterId,
+        clusterId: this.#clusterId,
         tier: () => null,
         openBucket: (access) => this.store.connect(process, access),
       });
@@ -202,6 +205,7 @@ class OriginsRun {
     for (const meanUs = random.pick([2e6, 5e6, 30e6]); ; this.faultCount++) {
       await this.#pause(Math.min(random.exponential(meanUs), Math.max(0, endUs - sim.nowUs)));
       if (sim.nowUs >= endUs) return;
+      if (this.#isAlone && random.chance(0.05)) return this.#restore();
       const [kind, server] = [random.pick(["kill", "kill", "power", "break", "outage", "full"] as const), random.pick(servers.list)];
       sim.note(0, "trouble", kind, server.process.id);
       this.covered.add(kind);
@@ -214,6 +218,21 @@ class OriginsRun {
       store.isDown = false;
       for (const one of servers.list) one.freeBytes = endlessDriveBytes;
     }
+  }
+
+  /** For an origin, a cluster that is restored from its tier only has another id. */
+  async #restore(): Promise<void> {
+    const [{ servers }, { store }] = [this.cluster, this];
+    this.#clusterId += "0";
+    for (const server of servers.list) server.crash("kill");
+    await this.#pause(500_000);
+    store.isGuarded = true;
+    for (const server of servers.list) server.start();
+    await this.#pause(10e6);
+    Object.assign(store, { isGuarded: false, faultRate: 0 });
+    const request = { path, url: `s3://bucket/${prefix}`, hasWriteBack: true };
+    while ((await this.#call("add", async (calls, context) => calls.originAdd(request, context))) === null) await this.#pause(500_000);
+    this.covered.add("restore");
   }
 
   async #meddle(program: OriginProgram, endUs: number): Promise<void> {
@@ -232,7 +251,7 @@ class OriginsRun {
     for (const [whole, { bytes }] of this.store.objects) {
       const key = whole.slice(prefix.length);
       for (const { index } of key.matchAll(/\//g)) files.set(key.slice(0, index + 1), null);
-      if (!key.endsWith("/")) files.set(key, bytes);
+      if (!key.endsWith("/") && !key.startsWith(".cfs-probe-")) files.set(key, bytes);
     }
     return files;
   }
