@@ -15,7 +15,7 @@ import { Fetcher } from "./fetcher.ts";
 import { Fills } from "./fills.ts";
 import { nodeCalls } from "./node-calls.ts";
 import type { NodeCalls } from "./node-calls.ts";
-import { infoOf, OriginKeeper } from "./origin-keeper.ts";
+import { OriginKeeper } from "./origin-keeper.ts";
 import { OriginNode } from "./origin-node.ts";
 import type { OriginParts } from "./origin-node.ts";
 import { Claims } from "./write-back/claims.ts";
@@ -50,9 +50,9 @@ export class OriginHost {
     engine.shards.onRoster(() => this.wake());
   }
 
-  /** On the coordinator, and about a second old. Each path is that of its `add`. */
+  /** On the coordinator, and about a second old. */
   get origins(): readonly OriginInfo[] {
-    return this.keeper.reports.map(infoOf);
+    return this.keeper.lastInfos;
   }
 
   /** There may be work for the coordinator. */

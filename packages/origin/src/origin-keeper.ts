@@ -35,6 +35,8 @@ export class OriginKeeper {
   readonly #callsOf: CallsOf<NodeCalls>;
   #evictions: { readonly timeMs: number; readonly bytes: number }[] = [];
   #reviewMs = 0;
+  /** As of the last review. */
+  #paths = new Map<number, string>();
 
   constructor(node: OriginNode, callsOf: CallsOf<NodeCalls>) {
     this.#node = node;
@@ -92,6 +94,14 @@ export class OriginKeeper {
     return { ...infoOf(report), ...(path !== null && { path: shownName(path) }) };
   }
 
+  /** For metrics and warnings, which cannot wait. */
+  get lastInfos(): readonly OriginInfo[] {
+    return this.reports.map((report) => ({
+      ...infoOf(report),
+      path: this.#paths.get(report.setting.id) ?? shownName(report.setting.path),
+    }));
+  }
+
   async step(): Promise<void | "done"> {
     const { engine, clock } = this.#node.parts;
     if (!engine.shards.team.isCoordinator || this.#node.settings.length === 0) {
@@ -101,6 +111,9 @@ export class OriginKeeper {
     await this.#evict(await this.gather());
     if (clock.monotonicMs() < this.#reviewMs) return;
     this.#reviewMs = clock.monotonicMs() + reviewMs;
+    const paths = new Map<number, string>();
+    for (const report of this.reports) paths.set(report.setting.id, (await this.infoOf(report)).path);
+    this.#paths = paths;
     for (const { id, root } of this.#node.settings) {
       const isGone = async (): Promise<boolean> => (await this.#callsOf.ofInode(root).originMark(root))?.id !== id;
       // An `add` that is under way has its setting before its mark.
@@ -127,7 +140,7 @@ export class OriginKeeper {
   }
 }
 
-export function infoOf({ setting, sums, problem }: OriginReport): OriginInfo {
+function infoOf({ setting, sums, problem }: OriginReport): OriginInfo {
   const { id: _id, root: _root, path, writer, ...options } = setting;
   const { sizeBytes: listedBytes, queuedBytes: _queued, recordCount: _records, serial: _serial, voidSerial: _void, ...figures } = sums;
   return { path: shownName(path), ...options, hasWriteBack: writer !== undefined, ...figures, listedBytes, skippedKeys: [], problem };
