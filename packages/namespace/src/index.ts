@@ -330,7 +330,7 @@ export {
   mayImport,
 } from "./origins/origin-keys.ts";
 export { frozenStepBytes } from "./origins/write-back-records.ts";
-export type { OwnKey, UnsentInode, Waiting, WriteBackStep } from "./origins/write-back-records.ts";
+export type { Doubt, OwnKey, UnsentInode, Waiting, WriteBackStep } from "./origins/write-back-records.ts";
 export { evictedBytesMax, noOriginSums, originItemsMax, skippedKeysMax } from "./origins/origin-records.ts";
 export type {
   ImportedFile,

@@ -22,10 +22,15 @@ export interface ObjectVersion {
   readonly versionId?: string | undefined;
 }
 
-export interface Upload {
+export interface Condition {
   readonly key: string;
   /** The ETag that the key must have. Empty: it must have no object. */
   readonly oldEtag: string;
+  /** The request was sent more than once, so an earlier attempt can still arrive. */
+  readonly onRepeat?: () => void;
+}
+
+export interface Upload extends Condition {
   /** The object carries it, so that a server knows its own upload after a lost answer. */
   readonly token: string;
 }
@@ -46,7 +51,7 @@ export interface BucketWrites {
   complete(upload: UploadInParts, partEtags: readonly string[]): Promise<string | null>;
   abort(upload: Pick<UploadInParts, "key" | "uploadId">): Promise<void>;
   /** False if the key has another object. */
-  delete(key: string, etag: string): Promise<boolean>;
+  delete(condition: Condition): Promise<boolean>;
 }
 
 export interface OriginBucket {

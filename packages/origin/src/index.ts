@@ -1,5 +1,5 @@
 /** Directories that show a bucket, with the cluster as their cache. */
-export type { BucketWrites, ObjectVersion, OriginBucket, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
+export type { BucketWrites, Condition, ObjectVersion, OriginBucket, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
 export type { KeyPage } from "./keys.ts";
 export { originHandlers } from "./origin-handlers.ts";
 export { OriginHost } from "./origin-host.ts";

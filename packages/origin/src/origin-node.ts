@@ -21,6 +21,8 @@ export interface OriginParts {
   readonly tier: () => BucketAddress | null;
   /** Default: a store with the API of S3. */
   readonly openBucket?: OpenBucket;
+  /** How long a request without an answer can still arrive. Default: as with AWS. */
+  readonly doubtMs?: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

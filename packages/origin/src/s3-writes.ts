@@ -4,7 +4,7 @@
 import { CfsError, shownName } from "@cfs/core";
 import { md5Of, statusOf } from "@cfs/object-store";
 import type { ByteRange, S3Store } from "@cfs/object-store";
-import type { BucketWrites, ObjectVersion, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
+import type { BucketWrites, Condition, ObjectVersion, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
 import { isUsableEtag, textOfBytes } from "./keys.ts";
 
 export type Call<Result> = Parameters<typeof S3Store.prototype.request<Result>>[0];
@@ -31,6 +31,13 @@ function conditionOf({ oldEtag }: Upload): { IfMatch: string } | { IfNoneMatch: 
   return oldEtag === "" ? { IfNoneMatch: "*" } : { IfMatch: `"${oldEtag}"` };
 }
 
+/** The SDK repeats a request after a broken connection. */
+function watched<Answer extends object>({ onRepeat }: Condition, request: Promise<Answer>): Promise<Answer> {
+  const see = ({ $metadata }: { $metadata?: { attempts?: number } }): void => void (($metadata?.attempts ?? 1) > 1 && onRepeat?.());
+  request.then(see, see);
+  return request;
+}
+
 function placeOf({ key, uploadId }: Pick<UploadInParts, "key" | "uploadId">): { Key: string; UploadId: string } {
   return { Key: textOfBytes(key), UploadId: uploadId };
 }
@@ -54,7 +61,7 @@ export class S3Writes implements BucketWrites {
     const body = { Body: bytes, ContentMD5: (await md5Of(bytes)).toString("base64"), Metadata: { [tokenName]: upload.token } };
     const request = { Key: textOfBytes(upload.key), ...body, ...conditionOf(upload) };
     const etag = await this.#send("putCount", upload.key, (client, Bucket) =>
-      client.putObject({ Bucket, ...request }).then(({ ETag }) => newEtag(ETag), unlessRefused),
+      watched(upload, client.putObject({ Bucket, ...request })).then(({ ETag }) => newEtag(ETag), unlessRefused),
     );
     this.#counts.sentBytes += bytes.length;
     return etag;
@@ -102,7 +109,7 @@ export class S3Writes implements BucketWrites {
     const Parts = partEtags.map((etag, at) => ({ PartNumber: at + 1, ETag: `"${etag}"` }));
     const request = { ...placeOf(upload), MultipartUpload: { Parts }, ...conditionOf(upload) };
     return this.#send("putCount", upload.key, (client, Bucket) =>
-      client.completeMultipartUpload({ Bucket, ...request }).then(({ ETag }) => newEtag(ETag), unlessRefused),
+      watched(upload, client.completeMultipartUpload({ Bucket, ...request })).then(({ ETag }) => newEtag(ETag), unlessRefused),
     );
   }
 
@@ -112,10 +119,11 @@ export class S3Writes implements BucketWrites {
     );
   }
 
-  delete(key: string, etag: string): Promise<boolean> {
+  delete(condition: Condition): Promise<boolean> {
+    const { key, oldEtag } = condition;
     return this.#send("deleteCount", key, async (client, Bucket) => {
       try {
-        await client.deleteObject({ Bucket, Key: textOfBytes(key), IfMatch: `"${etag}"` });
+        await watched(condition, client.deleteObject({ Bucket, Key: textOfBytes(key), IfMatch: `"${oldEtag}"` }));
       } catch (reason) {
         if (!isMissing(reason) && statusOf(reason) !== 412) throw reason;
         return isMissing(reason);

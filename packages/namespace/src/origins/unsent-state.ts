@@ -11,21 +11,26 @@ import { scanCache } from "../state/kv-scan.ts";
 import type { StoreParts } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { OriginSums } from "./origin-records.ts";
-import { frozenCopyCodec, ownKeyCodec, unsentInodeCodec } from "./write-back-format.ts";
+import { doubtCodec, frozenCopyCodec, ownKeyCodec, unsentInodeCodec } from "./write-back-format.ts";
 import { noOwnKey } from "./write-back-records.ts";
-import type { OwnKey, UnsentInode, Waiting } from "./write-back-records.ts";
+import type { Doubt, OwnKey, UnsentInode, Waiting } from "./write-back-records.ts";
 
 interface Sums {
   sums(id: number): OriginSums;
   count(id: number, change: Partial<OriginSums>): void;
 }
 
-const [inodePrefix, keyPrefix, copyPrefix] = ["o\x04", "o\x05", "o\x06"];
+const [inodePrefix, keyPrefix, copyPrefix, doubtPrefix] = ["o\x04", "o\x05", "o\x06", "o\x07"];
 const capacity = 4096;
 
 /** fsck lets an inode with this record live without a name. */
 export function frozenCopyKey(ino: InodeNumber): KvKey {
   return copyPrefix + big8(ino);
+}
+
+/** No ETag has a zero byte. */
+function doubtKey(id: number, { key, etag }: Omit<Doubt, "untilMs">): KvKey {
+  return `${doubtPrefix}${big8(id)}${etag}\0${key}`;
 }
 
 export function millisecondsOf({ sec, nsec }: Moment): number {
@@ -43,6 +48,7 @@ export class UnsentState {
   readonly #inodes: RecordCache<KvKey, UnsentInode>;
   readonly #keys: RecordCache<KvKey, OwnKey>;
   readonly #copies: RecordCache<KvKey, number>;
+  readonly #doubts: RecordCache<KvKey, number>;
 
   constructor(parts: StoreParts, sums: Sums) {
     const keyOf = (key: KvKey): KvKey => key;
@@ -51,7 +57,8 @@ export class UnsentState {
     this.#inodes = new RecordCache(parts.kv, { keyOf, ...unsentInodeCodec }, capacity);
     this.#keys = new RecordCache(parts.kv, { keyOf, ...ownKeyCodec }, capacity);
     this.#copies = new RecordCache(parts.kv, { keyOf, ...frozenCopyCodec }, 4);
-    this.caches = [this.#inodes, this.#keys, this.#copies];
+    this.#doubts = new RecordCache(parts.kv, { keyOf, ...doubtCodec }, 4);
+    this.caches = [this.#inodes, this.#keys, this.#copies, this.#doubts];
   }
 
   nextSerial(id: number): number {
@@ -121,6 +128,26 @@ export class UnsentState {
     this.#copies.set(frozenCopyKey(ino), isThere ? id : null);
   }
 
+  /** Null without a doubt. */
+  doubtEndMs(id: number, key: string, etag: string): number | null {
+    return this.#doubts.get(doubtKey(id, { key, etag }));
+  }
+
+  /** A time of 0 ends it. */
+  setDoubt(id: number, doubt: Doubt): void {
+    this.#sums.count(id, { recordCount: Number(doubt.untilMs > 0) - Number(this.doubtEndMs(id, doubt.key, doubt.etag) !== null) });
+    this.#doubts.set(doubtKey(id, doubt), doubt.untilMs > 0 ? doubt.untilMs : null);
+  }
+
+  async listDoubts(id: number, after: Doubt | undefined, limit: number): Promise<Doubt[]> {
+    const head = doubtPrefix + big8(id);
+    const range = { begin: after === undefined ? head : keyAfter(doubtKey(id, after)), end: doubtPrefix + big8(id + 1), limit };
+    return (await scanCache(this.#parts, this.#doubts, range)).map(({ key, value }) => {
+      const border = key.indexOf("\0", head.length);
+      return { key: key.slice(border + 1), etag: key.slice(head.length, border), untilMs: doubtCodec.decode(value) };
+    });
+  }
+
   /** In the order of their numbers. */
   async listInodes(id: number, after: InodeNumber | 0, limit: number): Promise<(UnsentInode & { readonly ino: InodeNumber })[]> {
     const range = { begin: inodePrefix + big8(id) + big8(after + 1), end: inodePrefix + big8(id + 1), limit };
@@ -136,7 +163,7 @@ export class UnsentState {
 
   /** There are only a few in a shard. */
   async listCopies(id: number): Promise<InodeNumber[]> {
-    const found = await scanCache(this.#parts, this.#copies, { begin: copyPrefix, end: "o\x07", limit: capacity });
+    const found = await scanCache(this.#parts, this.#copies, { begin: copyPrefix, end: doubtPrefix, limit: capacity });
     return found.flatMap(({ key, value }) =>
       frozenCopyCodec.decode(value) === id ? (number8(key, copyPrefix.length) as InodeNumber) : [],
     );

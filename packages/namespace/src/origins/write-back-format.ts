@@ -4,13 +4,14 @@
  *
  *     waiting   | has 1 | firstSerial v | lastSerial v | firstMs v | lastMs v |
  *     inode     | waiting | etag | size v | heldKey |
- *     key       | etag | waiting | holder v | holdCount v | token | uploadId |
+ *     key       | etag | waiting | holder v | holdCount v | token | uploadId | isAsked 1 |
  *     copy      | id v |
+ *     doubt     | untilMs v |
  *     step      | 0 | ino v |   | 1 | count v | ino v | … | time |   | 2 | ino v | key | token | uploadId |
- *               | 3 | key | etag |   | 4 | ino v | key | etag | serial v | time |
+ *               | 3 | key | etag | isAsked 1 |   | 4 | ino v | key | etag | serial v | time |
  *               | 5 | count v | keys | serial v |   | 6 | directory v | count v | names | isLast 1 |
  *               | 7 | directory v | ino v | key | folder v | has 1 | file | uid v | gid v | time |
- *               | 8 | ino v | copy v | offset v | time |   | 9 | copy v |
+ *               | 8 | ino v | copy v | offset v | time |   | 9 | copy v |   | 10 | key | etag | untilMs v |
  *
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -24,7 +25,7 @@ import type { ImportedFile } from "./origin-records.ts";
 import type { OwnKey, UnsentInode, Waiting, WriteBackStep } from "./write-back-records.ts";
 
 /** The numbers are on disk: never changed. */
-const stepKinds = ["claim", "release", "begin", "learn", "sent", "forget", "follow", "conflict", "freeze", "thaw"] as const;
+const stepKinds = ["claim", "release", "begin", "learn", "sent", "forget", "follow", "conflict", "freeze", "thaw", "doubt"] as const;
 
 function writeWaiting(writer: ByteWriter, { firstSerial, lastSerial, firstMs, lastMs }: Waiting): void {
   writer.varint(firstSerial).varint(lastSerial).varint(firstMs).varint(lastMs);
@@ -60,9 +61,9 @@ export const unsentInodeCodec: RecordCodec<UnsentInode> = recordCodec<UnsentInod
 
 export const ownKeyCodec: RecordCodec<OwnKey> = recordCodec<OwnKey>(
   "a changed key of an origin",
-  (writer, { etag, gone, holder, holdCount, token, uploadId }) => {
+  (writer, { etag, gone, holder, holdCount, token, uploadId, isAsked }) => {
     writeOptional(writer.latin1(etag), gone, writeWaiting);
-    writer.varint(holder).varint(holdCount).latin1(token).latin1(uploadId);
+    writer.varint(holder).varint(holdCount).latin1(token).latin1(uploadId).u8(Number(isAsked));
   },
   (reader) => ({
     etag: reader.latin1(),
@@ -71,12 +72,19 @@ export const ownKeyCodec: RecordCodec<OwnKey> = recordCodec<OwnKey>(
     holdCount: reader.varint(),
     token: reader.latin1(),
     uploadId: reader.latin1(),
+    isAsked: readFlags(reader, 1) === 1,
   }),
 );
 
 export const frozenCopyCodec: RecordCodec<number> = recordCodec<number>(
   "a frozen copy of an origin",
   (writer, id) => writer.varint(id),
+  (reader) => reader.varint(),
+);
+
+export const doubtCodec: RecordCodec<number> = recordCodec<number>(
+  "a doubt of an origin",
+  (writer, untilMs) => writer.varint(untilMs),
   (reader) => reader.varint(),
 );
 
@@ -90,7 +98,9 @@ export function writeStep(writer: ByteWriter, step: WriteBackStep): void {
     case "begin":
       return void writer.varint(step.ino).latin1(step.key).latin1(step.token).latin1(step.uploadId);
     case "learn":
-      return void writer.latin1(step.key).latin1(step.etag);
+      return void writer.latin1(step.key).latin1(step.etag).u8(Number(step.isAsked));
+    case "doubt":
+      return void writer.latin1(step.key).latin1(step.etag).varint(step.untilMs);
     case "sent":
       return writeMoment(writer.varint(step.ino).latin1(step.key).latin1(step.etag).varint(step.serial), step.time);
     case "forget":
@@ -119,7 +129,9 @@ export function readStep(reader: ByteReader): WriteBackStep {
     case "begin":
       return { kind, ino: ino(), key: text(), token: text(), uploadId: text() };
     case "learn":
-      return { kind, key: text(), etag: text() };
+      return { kind, key: text(), etag: text(), isAsked: readFlags(reader, 1) === 1 };
+    case "doubt":
+      return { kind, key: text(), etag: text(), untilMs: reader.varint() };
     case "sent":
       return { kind, ino: ino(), key: text(), etag: text(), serial: reader.varint(), time: readMoment(reader) };
     case "forget":

@@ -13,7 +13,7 @@ export interface Waiting {
 
 /** A local file, or a file or directory that the bucket lacks under its present name. */
 export interface UnsentInode {
-  /** Null: the object with `etag` has all of this local file. */
+  /** Null: the object with `etag` has all of this local file. Without an ETag it is in doubt. */
   readonly waiting: Waiting | null;
   readonly etag: string;
   readonly sizeBytes: number;
@@ -35,9 +35,18 @@ export interface OwnKey {
   readonly token: string;
   /** Of that upload, if it has parts. */
   readonly uploadId: string;
+  /** A request with `etag` as its condition may have been sent, and has no answer. */
+  readonly isAsked: boolean;
 }
 
-export const noOwnKey: OwnKey = { etag: "", gone: null, holder: 0, holdCount: 0, token: "", uploadId: "" };
+export const noOwnKey: OwnKey = { etag: "", gone: null, holder: 0, holdCount: 0, token: "", uploadId: "", isAsked: false };
+
+/** A request without an answer can still change the key, whenever that has this ETag. */
+export interface Doubt {
+  readonly key: string;
+  readonly etag: string;
+  readonly untilMs: number;
+}
 
 /** `serial` is the last one that the server had seen when it began the work. */
 export type WriteBackStep =
@@ -47,8 +56,10 @@ export type WriteBackStep =
   | { readonly kind: "release"; readonly inos: readonly InodeNumber[]; readonly time: Moment }
   /** It fails if the file has another key by now. */
   | { readonly kind: "begin"; readonly ino: InodeNumber; readonly key: string; readonly token: string; readonly uploadId: string }
-  /** An earlier upload has arrived, or the key has no object. */
-  | { readonly kind: "learn"; readonly key: string; readonly etag: string }
+  /** An earlier upload has arrived, or the key has no object. `isAsked` comes before a DELETE. */
+  | { readonly kind: "learn"; readonly key: string; readonly etag: string; readonly isAsked: boolean }
+  /** A time of 0 ends it. */
+  | ({ readonly kind: "doubt" } & Doubt)
   /** With an empty key, there was nothing to record in the bucket. */
   | {
       readonly kind: "sent";

@@ -89,7 +89,7 @@ function release(origin: Origin, { inos, time }: Step<"release">): Outcome {
     const key = inode !== null && isLocal(inode) ? keyOf(state, inode) : null;
     if (inode === null || key === null) continue;
     const own = unsent.key(id, key);
-    // In doubt it is sent again, because its bytes may be evicted after this.
+    // Unless all fits it is sent again, because its bytes may be evicted after this.
     if (own?.etag !== entry.etag || own.gone !== null || own.token !== "") {
       unsent.queue(id, ino, unsent.newChange(id, time), inode.sizeBytes);
       continue;
@@ -104,13 +104,13 @@ function begin(origin: Origin, { ino, key, token, uploadId }: Step<"begin">): Ou
   const { state, content, id } = origin;
   const [inode, { unsent }] = [inodeOf(origin, ino), content.origins];
   if (inode?.kind !== "file" || finalKeyOf(state, inode) !== key || unsent.isHeld(id, key)) return changed;
-  unsent.setKey(id, key, { ...(unsent.key(id, key) ?? noOwnKey), token, uploadId });
+  unsent.setKey(id, key, { ...(unsent.key(id, key) ?? noOwnKey), token, uploadId, isAsked: true });
   return done;
 }
 
-function learn({ content: { origins }, id }: Origin, { key, etag }: Step<"learn">): Outcome {
+function learn({ content: { origins }, id }: Origin, { key, etag, isAsked }: Step<"learn">): Outcome {
   const own = origins.unsent.key(id, key);
-  if (own !== null) origins.unsent.setKey(id, key, { ...own, etag });
+  if (own !== null) origins.unsent.setKey(id, key, { ...own, etag, isAsked });
   return done;
 }
 
@@ -120,12 +120,14 @@ function sent(origin: Origin, { ino, key, etag, serial, time }: Step<"sent">): O
   const [entry, own] = [unsent.inode(id, ino), unsent.key(id, key)];
   const isThere = key === "" || (own !== null && inode !== null && keyOf(state, inode) === key);
   const isBack = isThere && (own?.gone?.lastSerial ?? 0) <= serial;
-  if (own !== null) unsent.setKey(id, key, { ...own, etag, token: "", uploadId: "", ...(isBack && { gone: null, holder: 0 }) });
+  if (own !== null)
+    unsent.setKey(id, key, { ...own, etag, token: "", uploadId: "", isAsked: false, ...(isBack && { gone: null, holder: 0 }) });
   if (!isThere || entry === null || entry.waiting === null) return done;
   if (entry.waiting.lastSerial > serial)
     unsent.setInode(id, ino, { ...entry, waiting: { ...entry.waiting, firstSerial: serial + 1, firstMs: millisecondsOf(time) } });
   else if (key === "" || inode === null) unsent.setInode(id, ino, null);
-  else if (!isBacked(inode)) unsent.setInode(id, ino, { ...entry, waiting: null, etag });
+  else if (!isBacked(inode))
+    unsent.setInode(id, ino, { ...entry, waiting: null, etag: unsent.doubtEndMs(id, key, etag) === null ? etag : "" });
   else {
     setMark(state, inode, { key, etag });
     unsent.setInode(id, ino, null);
@@ -222,6 +224,9 @@ export function takeStep(state: State, content: ContentState, id: number, step: 
       return begin(origin, step);
     case "learn":
       return learn(origin, step);
+    case "doubt":
+      content.origins.unsent.setDoubt(id, step);
+      return done;
     case "sent":
       return sent(origin, step);
     case "forget":

@@ -23,6 +23,7 @@ export const ownKeys: Arbitrary<object> = fc.record({
   holdCount: safe,
   token: names,
   uploadId: names,
+  isAsked: fc.boolean(),
 });
 
 const [ino, key] = [inodeNumbers, names];
@@ -30,7 +31,8 @@ const steps = fc.oneof(
   fc.record({ kind: fc.constant("claim"), ino }),
   fc.record({ kind: fc.constant("release"), inos: fc.array(ino), time }),
   fc.record({ kind: fc.constant("begin"), ino, key, token: names, uploadId: names }),
-  fc.record({ kind: fc.constant("learn"), key, etag: names }),
+  fc.record({ kind: fc.constant("learn"), key, etag: names, isAsked: fc.boolean() }),
+  fc.record({ kind: fc.constant("doubt"), key, etag: names, untilMs: safe }),
   fc.record({ kind: fc.constant("sent"), ino, key, etag: names, serial: safe, time }),
   fc.record({ kind: fc.constant("forget"), keys: fc.array(key), serial: safe }),
   fc.record({ kind: fc.constant("follow"), directory: ino, names: fc.array(names), isLast: fc.boolean() }),

@@ -7,6 +7,7 @@
 import type { Name } from "@cfs/core";
 import { finalKeyOf } from "@cfs/namespace";
 import type { OwnKey } from "@cfs/namespace";
+import { doubtLastRequest, withCondition } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import { freeObject } from "./holders.ts";
 
@@ -21,7 +22,7 @@ async function deletePrefix(errand: Errand, key: string): Promise<boolean> {
   const [next] = await errand.state.origins.unsent.listKeys(errand.setting.id, key, 1);
   if (next?.key.startsWith(key) === true) return false;
   const found = await errand.bucket.head(key);
-  if (found?.sizeBytes === 0) await errand.writes.delete(key, found.etag);
+  if (found?.sizeBytes === 0) await errand.writes.delete({ key, oldEtag: found.etag });
   return forget(errand, key);
 }
 
@@ -29,7 +30,8 @@ async function deleteObject(errand: Errand, key: string, { etag: seenEtag, token
   if (uploadId !== "") await errand.writes.abort({ key, uploadId });
   const found = token === "" ? null : await errand.bucket.head(key);
   const etag = found?.token === token ? found.etag : seenEtag;
-  const hasOther = etag === "" ? found !== null : !(await errand.writes.delete(key, etag));
+  if (etag !== "") await errand.take({ kind: "learn", key, etag, isAsked: true });
+  const hasOther = etag === "" ? found !== null : !(await withCondition(errand, key, etag, (one) => errand.writes.delete(one)));
   await forget(errand, key);
   const begin = key.lastIndexOf("/") + 1;
   const directory = hasOther ? errand.inodeAt(key.slice(0, begin)) : null;
@@ -41,6 +43,7 @@ async function deleteObject(errand: Errand, key: string, { etag: seenEtag, token
 export async function deleteKey(errand: Errand, key: string): Promise<boolean> {
   const own = errand.own(key);
   if (own === null || own.gone === null || errand.isHeld(key)) return false;
+  await doubtLastRequest(errand, key);
   if (own.gone.firstSerial <= errand.state.origins.sums(errand.setting.id).voidSerial) return forget(errand, key);
   if (key.endsWith("/")) return deletePrefix(errand, key);
   const there = errand.inodeAt(key);

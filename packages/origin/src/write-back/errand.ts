@@ -80,6 +80,10 @@ export class Errand {
     return this.state.origins.unsent.isHeld(this.setting.id, key);
   }
 
+  isInDoubt(key: string, etag: string): boolean {
+    return this.state.origins.unsent.doubtEndMs(this.setting.id, key, etag) !== null;
+  }
+
   /** What has the path of the key now, of any kind. */
   inodeAt(key: string): Inode | null {
     const { state, setting } = this;

@@ -8,6 +8,7 @@ import type { InodeNumber } from "@cfs/core";
 import { isBacked, isExported, keyBytesMax } from "@cfs/namespace";
 import type { Upload } from "../bucket.ts";
 import { moveToConflicts } from "./conflicts.ts";
+import { doubtLastRequest, withCondition } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import { NotYet } from "./errands.ts";
 import { freeObject } from "./holders.ts";
@@ -21,6 +22,7 @@ export async function sendFile(errand: Errand, ino: InodeNumber, key: string): P
   // A rename of a directory has made it so long.
   if (key.length > keyBytesMax) return moveToConflicts(errand, ino, key, null);
   if (errand.isHeld(key) || !(await freeObject(errand, key, ino))) return false;
+  await doubtLastRequest(errand, key);
   const own = errand.own(key);
   if (own !== null && own.uploadId !== "") await errand.writes.abort({ key, uploadId: own.uploadId });
   const { inode, mark } = errand.marked(ino) ?? {};
@@ -29,12 +31,20 @@ export async function sendFile(errand: Errand, ino: InodeNumber, key: string): P
 
   // An earlier attempt can still arrive, so it shares its token with this one.
   const upload = { key, oldEtag: own?.etag ?? "", token: own?.token || errand.parts.node.newToken() };
-  const [transfer, { sizeBytes }] = [new Transfer(errand, ino, upload), inode];
-  const result = await (isBacked(inode) && inode.hasExtents ? transfer.copy({ ...mark, sizeBytes }) : transfer.upload(sizeBytes));
+  const { sizeBytes } = inode;
+  const result = await withCondition(errand, key, upload.oldEtag, (condition) => {
+    const transfer = new Transfer(errand, ino, { ...upload, ...condition });
+    return isBacked(inode) && inode.hasExtents ? transfer.copy({ ...mark, sizeBytes }) : transfer.upload(sizeBytes);
+  });
   if (result === "changed") return false;
-  if (typeof result === "object") return sent(key, result.etag);
+  const claim = (): Promise<unknown> => unless(["STALE_HANDLE"], () => errand.parts.claims.claim(ino));
+  if (typeof result === "object") {
+    // The old key still has its bytes.
+    if (errand.isInDoubt(key, result.etag)) await claim();
+    return sent(key, result.etag);
+  }
   // The drives or an old version may still have its bytes.
-  if (result === "sourceLost" && (await unless(["STALE_HANDLE"], () => errand.parts.claims.claim(ino))) !== null) return true;
+  if (result === "sourceLost" && (await claim()) !== null) return true;
   return afterRefusal(errand, ino, upload, result === "sourceLost");
 }
 
@@ -42,7 +52,7 @@ async function afterRefusal(errand: Errand, ino: InodeNumber, { key, oldEtag, to
   const found = await errand.bucket.head(key);
   const etag = found?.etag ?? "";
   if (isLost || (found !== null && found.token !== token && etag !== oldEtag)) return moveToConflicts(errand, ino, key, found);
-  if (etag !== oldEtag) return errand.take({ kind: "learn", key, etag });
+  if (etag !== oldEtag) return errand.take({ kind: "learn", key, etag, isAsked: false });
   // Some stores cannot have a key beside a folder of its name.
   const [below] = found === null && errand.own(`${key}/`) === null ? await errand.bucket.firstKeys(`${key}/`, 1) : [];
   if (below !== undefined) return moveToConflicts(errand, ino, key, null);

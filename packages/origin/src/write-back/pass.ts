@@ -5,10 +5,11 @@
 import { msOf } from "@cfs/core";
 import type { CfsError, InodeNumber } from "@cfs/core";
 import { finalKeyOf, isBacked, originItemsMax } from "@cfs/namespace";
-import type { OwnKey, UnsentInode, Waiting } from "@cfs/namespace";
+import type { Doubt, OwnKey, UnsentInode, Waiting } from "@cfs/namespace";
 import { nobody } from "../directory-changes.ts";
 import { deleteKey } from "./deletions.ts";
 import { sendDirectory } from "./directories.ts";
+import { isOver } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import type { Errands, Subject } from "./errands.ts";
 import { sendFile } from "./files.ts";
@@ -58,6 +59,10 @@ export class Pass {
       for (const { key, ...own } of page) await this.#seeKey(key, own, hasInodes);
       page = await errand.state.origins.unsent.listKeys(id, page.at(-1)?.key ?? "", pageRecords);
     }
+    for (let page = await errand.state.origins.unsent.listDoubts(id, undefined, pageRecords); page.length > 0;) {
+      for (const doubt of page) await this.#seeDoubt(doubt);
+      page = await errand.state.origins.unsent.listDoubts(id, page.at(-1), pageRecords);
+    }
     for (const copy of await errand.state.origins.unsent.listCopies(id))
       if (!errand.parts.copies.has(copy)) await errand.take({ kind: "thaw", copy });
   }
@@ -74,12 +79,14 @@ export class Pass {
     return this.#isHurried() || Math.abs(nowMs - lastMs) >= quietMs || nowMs - firstMs >= delayMsMax;
   }
 
-  async #seeInode(ino: InodeNumber, { waiting, sizeBytes }: UnsentInode): Promise<void> {
+  async #seeInode(ino: InodeNumber, { waiting, etag, sizeBytes }: UnsentInode): Promise<void> {
     this.recordCount++;
     const { claims, node, demand } = this.#errand.parts;
     const isOpen = node.parts.engine.sharing.heirOf(ino, nobody) !== null;
     if (waiting === null) {
       if (isOpen || (claims.isRecent(ino) && (!this.#isHurried() || demand.isAwaited))) return;
+      const [key = ""] = etag === "" ? keyOfLocal(this.#errand, ino) : [];
+      if (key !== "" && this.#errand.isInDoubt(key, this.#errand.own(key)?.etag ?? "")) return;
       this.cleanBytes += sizeBytes;
       if (this.#clean.push(ino) === originItemsMax) await this.#release();
       return;
@@ -103,6 +110,16 @@ export class Pass {
     const errand = this.#newErrand();
     const run = (): Promise<boolean> => (gone === null ? forgetStray(errand, key) : deleteKey(errand, key));
     this.#errands.start({ subjects: [key], serial: gone?.firstSerial ?? Infinity, isLarge: false, run });
+  }
+
+  /** No request for its key runs meanwhile, so the next one is younger than the doubt. */
+  async #seeDoubt(doubt: Doubt): Promise<void> {
+    this.recordCount++;
+    while (this.#errands.isFull) await this.#errands.nextEnd;
+    const errand = this.#newErrand();
+    if (!isOver(errand, doubt)) return;
+    const run = (): Promise<boolean> => errand.take({ kind: "doubt", ...doubt, untilMs: 0 });
+    this.#errands.start({ subjects: [doubt.key], serial: Infinity, isLarge: false, run });
   }
 
   async #release(): Promise<void> {

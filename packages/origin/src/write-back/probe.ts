@@ -34,14 +34,14 @@ export async function probeWrites(bucket: OriginBucket, token: string): Promise<
       const found = await bucket.head(key);
       must(found?.etag === etag && found.token === token, `does not keep the ETag and the metadata of ${what}`);
     }
-    must(!(await writes.delete(key, wrongEtag)) && (await bucket.head(key)) !== null, "ignores If-Match on a DELETE");
+    must(!(await writes.delete(on(wrongEtag))) && (await bucket.head(key)) !== null, "ignores If-Match on a DELETE");
   } catch (reason) {
     // The first failure is the one to report.
     await bucket
       .head(key)
-      .then((found) => found && writes.delete(key, found.etag))
+      .then((found) => found && writes.delete(on(found.etag)))
       .catch(() => undefined);
     throw reason;
   }
-  must((await writes.delete(key, etag ?? "")) && (await bucket.head(key)) === null, "refuses a DELETE whose condition holds");
+  must((await writes.delete(on(etag ?? ""))) && (await bucket.head(key)) === null, "refuses a DELETE whose condition holds");
 }

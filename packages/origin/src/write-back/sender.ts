@@ -178,6 +178,10 @@ export async function purge({ node }: WriteBackParts, id: number): Promise<void>
       await take({ kind: "forget", keys, serial: Number.MAX_SAFE_INTEGER });
       page = await unsent.listKeys(id, keys.at(-1) as string, originItemsMax);
     }
+    for (let page = await unsent.listDoubts(id, undefined, originItemsMax); page.length > 0;) {
+      await Promise.all(page.map((doubt) => take({ kind: "doubt", ...doubt, untilMs: 0 })));
+      page = await unsent.listDoubts(id, page.at(-1), originItemsMax);
+    }
     for (const copy of await unsent.listCopies(id)) await take({ kind: "thaw", copy });
   }
 }

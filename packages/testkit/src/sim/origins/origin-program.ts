@@ -204,9 +204,36 @@ export class OriginProgram {
     if (isDone || !path.endsWith("/")) this.tree.delete(path);
   }
 
-  async #write(mounted: Mounted, path: string, appends: boolean): Promise<void> {
-    const token = `p${this.callCount};`;
-    const [bytes, file] = [contentOf(this.#random, token), this.tree.get(path) ?? { bytes: Buffer.alloc(0), tokens: [] }];
+  /** The file comes, goes or changes, and has its first bytes again. Yields after each step. */
+  async *goAndReturn(path: string): AsyncGenerator<"first" | "other"> {
+    const [mounted, kind] = [this.#random.pick(this.#mounts), this.#random.pick(["remove", "write", "move"] as const)];
+    const token = `r${this.callCount++};`;
+    const [bytes, away] = [contentOf(this.#random, token), `${path}-away`];
+    const come = (): Promise<void> => (kind === "move" ? this.#move(mounted, away, path) : this.#write(mounted, path, false, token, bytes));
+    if (kind === "move") {
+      await this.#write(mounted, away, false, token, bytes);
+      yield "other";
+    }
+    await come();
+    yield "first";
+    await (kind === "move"
+      ? this.#move(mounted, path, away)
+      : kind === "write"
+        ? this.#write(mounted, path, false)
+        : this.#remove(mounted, path));
+    yield "other";
+    await come();
+    yield "other";
+  }
+
+  async #write(
+    mounted: Mounted,
+    path: string,
+    appends: boolean,
+    token = `p${this.callCount};`,
+    bytes = contentOf(this.#random, token),
+  ): Promise<void> {
+    const file = this.tree.get(path) ?? { bytes: Buffer.alloc(0), tokens: [] };
     if (!appends) file.tokens = [];
     const isDone = await this.#insist(mounted, `${appends ? "append" : "write"} ${path} ${token} ${bytes.length}`, async (shell) => {
       const handle = await shell.open(`${top}/${path}`, readWrite | (appends ? 0 : truncate));

@@ -4,7 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { CfsError } from "@cfs/core";
-import type { BucketAccess, BucketWrites, KeyPage, OriginBucket, Upload } from "@cfs/origin";
+import type { BucketAccess, BucketWrites, Condition, KeyPage, OriginBucket, Upload } from "@cfs/origin";
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
@@ -22,6 +22,10 @@ type Request = <Result>(work: () => Result) => Promise<Result>;
 const [wayMeanUs, slowMeanUs, lateMeanUs] = [5_000, 700_000, 2e6];
 const pageKeys = 3;
 
+function noAnswer(): CfsError {
+  return new CfsError("UNREACHABLE", "the store does not answer");
+}
+
 function factsOf({ bytes, etag }: StoredVersion): Omit<KeyPage["objects"][number], "key"> {
   return { sizeBytes: bytes.length, etag, mtime: { sec: 1, nsec: 0 } };
 }
@@ -33,8 +37,10 @@ export class OriginStore {
   /** 0 to 1: requests that fail. */
   faultRate = 0;
   isDown = false;
-  /** Failed requests can take effect later. Then equal bytes never get one ETag twice. */
+  /** Failed requests can take effect later. */
   hasLateRequests = false;
+  /** The next change of this key fails, and takes effect when the test calls `arrive`. */
+  withheld: { readonly key: string; arrive?: () => unknown } | null = null;
   obeysConditions = true;
   /** 0 to 1: answers that later ones overtake. */
   slowRate = 0;
@@ -53,7 +59,7 @@ export class OriginStore {
 
   /** Null deletes. */
   set(key: string, bytes: Uint8Array | null, token = "", suffix = ""): string {
-    const etag = hash("md5", bytes ?? "").slice(0, 12) + suffix + (this.hasLateRequests ? `-${++this.#count}` : "");
+    const etag = hash("md5", bytes ?? "").slice(0, 12) + suffix;
     this.#sim.note(0, bytes === null ? "object goes" : "object comes", key, etag, token);
     if (bytes === null) this.objects.delete(key);
     else this.objects.set(key, { bytes: Buffer.from(bytes), etag, token });
@@ -92,8 +98,13 @@ export class OriginStore {
       (this.uploads.get(uploadId) ?? [])[number - 1] = bytes;
       return "part";
     };
+    const change = <Result>({ key }: Condition, work: () => Result): Promise<Result> => {
+      if (this.withheld?.key !== key || this.withheld.arrive !== undefined) return request(work);
+      this.withheld.arrive = work;
+      return request(() => null).then(() => Promise.reject(noAnswer()));
+    };
     return {
-      put: (upload, bytes) => request(() => this.#change(upload, bytes)),
+      put: (upload, bytes) => change(upload, () => this.#change(upload, bytes)),
       begin: (upload, like) =>
         request(() => {
           const uploadId = `upload ${++this.#count}`;
@@ -108,14 +119,14 @@ export class OriginStore {
           return bytes && addPart(uploadId, number, bytes);
         }),
       complete: (upload) =>
-        request(() => {
+        change(upload, () => {
           const parts = this.uploads.get(upload.uploadId);
           const etag = parts === undefined ? null : this.#change(upload, Buffer.concat(parts), `-${parts.length}`);
           if (etag !== null) this.uploads.delete(upload.uploadId);
           return etag;
         }),
       abort: ({ uploadId }) => request(() => void this.uploads.delete(uploadId)),
-      delete: (key, oldEtag) => request(() => !this.objects.has(key) || this.#change({ key, oldEtag, token: "" }, null) !== null),
+      delete: (one) => change(one, () => !this.objects.has(one.key) || this.#change({ ...one, token: "" }, null) !== null),
     };
   }
 
@@ -129,7 +140,7 @@ export class OriginStore {
         queue.schedule(random.exponential(wayMeanUs), () => {
           if (!this.isDown && !random.chance(this.faultRate)) return answer(resolve.bind(null, work()));
           if (!this.isDown && random.chance(0.5)) queue.schedule(this.hasLateRequests ? random.exponential(lateMeanUs) : 0, work);
-          return answer(() => reject(new CfsError("UNREACHABLE", "the store does not answer")));
+          return answer(() => reject(noAnswer()));
         });
       });
     return {

@@ -40,6 +40,8 @@ const planted: Readonly<Record<string, (run: OriginsRun) => void>> = {
   writeBlindly: ({ store }) => void (store.obeysConditions = false),
   /** A restored cluster takes itself for the first one. */
   writeAfterRestore: (run) => void (run.onHost = ({ node }) => void Object.assign(node.parts, { clusterId })),
+  /** A request without an answer counts as one that never arrives. */
+  forgetRequests: (run) => void (run.onHost = ({ node }) => void Object.assign(node.parts, { doubtMs: 0 })),
   /** An old answer of the bucket counts as a new one. */
   listWithoutFence: (run) => void (run.onHost = ({ node }) => void (node.fences.note = () => undefined)),
 };
@@ -78,6 +80,7 @@ class OriginsRun {
         engine,
         clusterId: this.#clusterId,
         tier: () => null,
+        doubtMs: 40_000,
         openBucket: (access) => this.store.connect(process, access),
       });
       this.#hosts.set(engine.workers, host);
@@ -176,8 +179,22 @@ class OriginsRun {
     );
     store.faultRate = 0;
     await cluster.finish("open files wait", program.closeAll());
-    if (store.hasLateRequests) await cluster.sim.run(cluster.sim.nowUs + 30e6);
+    if (store.hasLateRequests) await this.#deliverLate(program);
     await this.#checkEnd(program, random.pick(mounts));
+  }
+
+  /** Chance hardly ever brings a key back to the ETag that a late request waits for. */
+  async #deliverLate(program: OriginProgram): Promise<void> {
+    const { cluster, store } = this;
+    const steps = program.goAndReturn("late");
+    for (let step; !(step = await cluster.finish("the program waits", steps.next())).done;) {
+      await this.#insist("originFlush");
+      await cluster.sim.run(cluster.sim.nowUs + 2e6);
+      if (step.value === "first") store.withheld = { key: `${prefix}late` };
+    }
+    await this.#insist("originEvict");
+    store.withheld?.arrive?.();
+    await cluster.sim.run(cluster.sim.nowUs + 30e6);
   }
 
   /** A file, or a directory without entries. */
