@@ -39,7 +39,8 @@ export function placeLink(place: Partial<Place>): string {
 export const pathIn = (directory: string, name: string): string => `${directory === "/" ? "" : directory}/${name}`;
 export const lastName = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
-export function sizeText({ kind, sizeBytes, entryCount }: FileFacts): string {
+export function sizeText({ kind, sizeBytes, entryCount, isUnlisted }: FileFacts): string {
+  if (isUnlisted) return "not listed yet";
   return kind === "file" ? formatBytes(sizeBytes) : kind === "directory" ? counted(entryCount, "entry", "entries") : kind;
 }
 

@@ -21,7 +21,16 @@ function factsOf(inode: Inode): FileFacts {
   const { kind, sizeBytes, uid, gid, mode, mtimeSec, mtimeNsec } = inode;
   // A bucket has no prefix without a key.
   const entryCount = Math.max(inode.entryCount, Number(isUnlisted(inode)));
-  return { kind, sizeBytes, entryCount, uid, gid, mode, modifiedMs: mtimeSec * 1000 + Math.floor(mtimeNsec / 1e6) };
+  return {
+    kind,
+    sizeBytes,
+    entryCount,
+    uid,
+    gid,
+    mode,
+    modifiedMs: mtimeSec * 1000 + Math.floor(mtimeNsec / 1e6),
+    isUnlisted: isUnlisted(inode),
+  };
 }
 
 async function listDirectory(reach: Reach, lists: LongLists, request: BrowseDirectoryRequest): Promise<BrowseDirectoryReply> {
