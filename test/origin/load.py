@@ -1,4 +1,5 @@
-"""Reads or writes the files of a benchmark on several threads. Prints the longest call, in ms.
+"""Reads or writes the files of a benchmark on several threads. It prints two numbers: when it
+began, without the start of Python, and its longest call. Both are in ms.
 
 load.py read DIRECTORY
 load.py write DIRECTORY FILES BYTES
@@ -29,6 +30,7 @@ def longest_step(path: str, mode: str, size: int, block: bytes) -> float:
 
 def main() -> None:
     verb, top, *numbers = sys.argv[1:]
+    began = time.time()
     with ThreadPoolExecutor(THREADS) as pool:
         if verb == "read":
             paths = (os.path.join(folder, name) for folder, _, names in os.walk(top) for name in names)
@@ -39,7 +41,7 @@ def main() -> None:
                 os.makedirs(f"{top}/{at // FILES_IN_DIRECTORY}")
             names = (f"{top}/{at // FILES_IN_DIRECTORY}/{at}" for at in range(count))
             times = pool.map(lambda path: longest_step(path, "wb", size, os.urandom(min(size, MIB))), names)
-        print(round(1000 * max(times)))
+        print(round(1000 * began), round(1000 * max(times)))
 
 
 main()

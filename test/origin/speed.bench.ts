@@ -78,10 +78,10 @@ async function systemOf(bed: OriginBed, name: string): Promise<System> {
 /** `count` is in the unit of the rate. */
 async function timed(count: number, words: (string | number)[], after?: () => Promise<unknown>): Promise<Figures[string]> {
   await must("sh", ["-c", "sync; echo 3 > /proc/sys/vm/drop_caches; python3 -c 'import concurrent.futures.thread'"]);
-  const beganMs = performance.now();
-  const longestMs = Number(await must("python3", [join(import.meta.dirname, "load.py"), ...words.map(String)]));
+  const printed = await must("python3", [join(import.meta.dirname, "load.py"), ...words.map(String)]);
+  const [beganMs, longestMs] = printed.split(" ").map(Number);
   await after?.();
-  return { rate: (1000 * count) / (performance.now() - beganMs), longestMs };
+  return { rate: (1000 * count) / (Date.now() - beganMs), longestMs };
 }
 
 async function measure(bed: OriginBed, name: string): Promise<Figures> {

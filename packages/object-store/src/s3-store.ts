@@ -44,9 +44,9 @@ export async function md5Of(bytes: Uint8Array): Promise<Buffer> {
 }
 
 /** The SDK would copy the bytes twice. */
-export async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<Uint8Array> {
+export async function bodyOf(body: Readable, lengthBytes: number | undefined, into?: Uint8Array): Promise<Uint8Array> {
   if (lengthBytes === undefined) return new Uint8Array(Buffer.concat(await body.toArray()));
-  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(lengthBytes).buffer);
+  const bytes = into ?? new Uint8Array(Buffer.allocUnsafeSlow(lengthBytes).buffer);
   let at = 0;
   await finished(body.on("data", (chunk: Buffer) => (at += chunk.copy(bytes, at))));
   if (at !== lengthBytes) throw new Error(`it sent ${at} of ${lengthBytes} bytes`);

@@ -74,8 +74,11 @@ export interface OriginBucket {
   firstKeys(prefix: string, count: number): Promise<KeyPage["objects"]>;
   /** Null only if the store says that there is no such object. */
   head(key: string): Promise<(ObjectFacts & Pick<Upload, "token">) | null>;
-  /** All bytes of the range. Null if the key has another object by now, or none. */
-  read(version: ObjectVersion, range: ByteRange): Promise<Uint8Array | null>;
+  /**
+   * All bytes of the range. Null if the key has another object by now, or none. They may lie in
+   * `into`, which has their length.
+   */
+  read(version: ObjectVersion, range: ByteRange, into?: Uint8Array): Promise<Uint8Array | null>;
   /** Null if the bucket does not keep that version, or does not show its versions. */
   versionIdOf(version: ObjectVersion): Promise<string | null>;
   /** Requests that are under way fail. */

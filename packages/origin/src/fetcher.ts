@@ -13,6 +13,7 @@ import { ByteBudget } from "@cfs/storage";
 import type { Fills } from "./fills.ts";
 import { errorForPrograms } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
+import { SpanBuffer, spanBytes } from "./span-memory.ts";
 
 export interface FetcherParts {
   readonly node: OriginNode;
@@ -34,13 +35,15 @@ interface File {
 
 interface Block {
   readonly bytes: Promise<Uint8Array>;
+  /** Hold it before the first wait for the bytes. */
+  readonly buffer: SpanBuffer;
   /** False if it has not got into the file. */
   readonly filled: Promise<boolean>;
 }
 
 const blockBytes = regionBytes;
 /** The blocks of one request. */
-const spanMax = 8;
+const spanMax = spanBytes / blockBytes;
 const aheadMax = 48;
 /** A file of up to so many blocks comes whole. */
 const wholeMax = 4;
@@ -103,15 +106,18 @@ export class Fetcher {
     if (blockCountOf(file) <= wholeMax) this.#request(file, 0, blockCountOf(file));
     else this.#request(file, first, end);
     this.#readAhead(file, first, end);
+    const holds: (() => void)[] = [];
     const parts = Array.from({ length: end - first }, async (_, at) => {
       const key = keyOf(file, first + at);
-      const bytes = this.#unfilled.get(key) ?? (await this.#coming.get(key)?.bytes);
+      const block = this.#coming.get(key);
+      if (block !== undefined) holds.push(block.buffer.hold());
+      const bytes = this.#unfilled.get(key) ?? (await block?.bytes);
       // The drives have lost a block that the file has.
       const whole = bytes ?? (await this.#get(file, first + at, first + at + 1));
       const beginBytes = (first + at) * blockBytes;
       return whole.subarray(Math.max(0, offsetBytes - beginBytes), offsetBytes + lengthBytes - beginBytes);
     });
-    return { lengthBytes, parts: await Promise.all(parts), release: nothing };
+    return { lengthBytes, parts: await Promise.all(parts), release: () => holds.forEach((release) => release()) };
   }
 
   /** Resolves when the drives have the range. */
@@ -172,15 +178,17 @@ export class Fetcher {
   #begin(file: File, first: number, end: number): void {
     const { node, fills } = this.#parts;
     const costBytes = Math.min(end * blockBytes, file.sizeBytes) - first * blockBytes;
+    const buffer = new SpanBuffer(node.memory);
+    const release = buffer.hold();
     const blocks = Array.from({ length: end - first }, (_, at) => {
       const [bytes, filled, key] = [Promise.withResolvers<Uint8Array>(), Promise.withResolvers<boolean>(), keyOf(file, first + at)];
       // Nobody may wait for a block that is read ahead. The work below reports the failure.
       bytes.promise.catch(nothing);
-      this.#coming.set(key, { bytes: bytes.promise, filled: filled.promise });
+      this.#coming.set(key, { bytes: bytes.promise, buffer, filled: filled.promise });
       return { key, bytes, filled, offsetBytes: (first + at) * blockBytes };
     });
     const fetchAndFill = async (): Promise<void> => {
-      const span = await this.#get(file, first, end);
+      const span = await this.#get(file, first, end, buffer.take(costBytes));
       const fillings = blocks.map(async ({ key, bytes: fetched, filled, offsetBytes }, at) => {
         const bytes = span.subarray(at * blockBytes, (at + 1) * blockBytes);
         fetched.resolve(bytes);
@@ -190,8 +198,10 @@ export class Fetcher {
         this.#coming.delete(key);
         if (!isFilled) this.#keepUnfilled(key, bytes);
         filled.resolve(isFilled);
+        return isFilled;
       });
-      await Promise.all(fillings);
+      // A block that stays keeps the buffer for good, and so does a request that has failed.
+      if ((await Promise.all(fillings)).every(Boolean)) release();
     };
     const onError = (reason: unknown): never => {
       for (const { key, bytes, filled } of blocks) {
@@ -210,7 +220,7 @@ export class Fetcher {
     );
   }
 
-  async #get(file: File, first: number, end: number): Promise<Uint8Array> {
+  async #get(file: File, first: number, end: number, into?: Uint8Array): Promise<Uint8Array> {
     const { ino, sizeBytes, mark, isLive } = file;
     const version = `${ino} ${mark.etag}`;
     const range = { offsetBytes: first * blockBytes, lengthBytes: Math.min(end * blockBytes, sizeBytes) - first * blockBytes };
@@ -218,7 +228,7 @@ export class Fetcher {
     try {
       const bucket = await this.#parts.node.bucketOf(mark.id);
       const known = this.#versionIds.get(version);
-      const bytes = await bucket.read({ ...object, versionId: known ?? undefined }, range);
+      const bytes = await bucket.read({ ...object, versionId: known ?? undefined }, range, into);
       if (bytes !== null) return bytes;
       const now = this.#liveMarkOf(file) ?? mark;
       if (now.key !== mark.key || now.etag !== mark.etag) return await this.#get({ ...file, mark: now }, first, end);

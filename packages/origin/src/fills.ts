@@ -7,6 +7,7 @@ import { assert, CfsError, isDefect } from "@cfs/core";
 import { pieceOverheadBytes } from "@cfs/engine";
 import { originItemsMax, regionBytes, shardOf } from "@cfs/namespace";
 import type { OriginRange } from "@cfs/namespace";
+import { ByteBudget } from "@cfs/storage";
 import type { Demand } from "./demand.ts";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
@@ -26,10 +27,13 @@ interface Batch {
 export const fillShareMin = 0.05;
 /** A batch waits so long for more. Readers find its bytes in memory meanwhile. */
 const gatherMs = 200;
+/** A burst of fills must not take the buffers that reads and writes of programs need. */
+const storingBytesMax = 12 << 20;
 
 export class Fills {
   readonly #node: OriginNode;
   readonly #demand: Demand;
+  readonly #storing = new ByteBudget(storingBytesMax);
   readonly #batches = new Map<string, Batch>();
 
   constructor(node: OriginNode, demand: Demand) {
@@ -74,7 +78,7 @@ export class Fills {
     if (batch === undefined) return;
     this.#batches.delete(key);
     batch.cancel();
-    this.#node.own(this.#store(batch).then(batch.stored.resolve));
+    this.#node.own(this.#storing.run(batch.costBytes, () => this.#store(batch)).then(batch.stored.resolve));
   }
 
   async #store({ id, shard, ranges, costBytes }: Batch): Promise<boolean> {

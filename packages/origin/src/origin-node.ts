@@ -11,6 +11,7 @@ import { Fences } from "./fences.ts";
 import { S3Bucket } from "./s3-bucket.ts";
 import { decodeSettings } from "./settings.ts";
 import type { BucketAccess, BucketAddress, OriginSetting } from "./settings.ts";
+import { SpanMemory } from "./span-memory.ts";
 
 export interface OriginParts {
   readonly engine: Ports<
@@ -53,6 +54,7 @@ export class OriginNode {
   /** No eviction drops bytes of these files, because they are about to become local. */
   readonly pinned: Set<InodeNumber> = new Set();
   readonly fences: Fences = new Fences();
+  readonly memory: SpanMemory;
   readonly #callsOf: CallsOf<{ originSettings(): readonly OriginSetting[] }>;
   readonly #buckets = new Map<number, OriginBucket>();
   readonly #counts = new Map<number, RequestCounts>();
@@ -61,6 +63,7 @@ export class OriginNode {
 
   constructor(parts: OriginParts) {
     this.parts = parts;
+    this.memory = new SpanMemory(parts.clock, (work) => this.own(work));
     this.#callsOf = parts.engine.shards.offer({ originSettings: () => this.settings });
   }
 

@@ -129,7 +129,7 @@ export class S3Bucket implements OriginBucket {
     });
   }
 
-  async read(version: ObjectVersion, range: ByteRange): Promise<Uint8Array | null> {
+  async read(version: ObjectVersion, range: ByteRange, into?: Uint8Array): Promise<Uint8Array | null> {
     const { key, etag, sizeBytes, versionId } = version;
     const { offsetBytes, lengthBytes } = range;
     const bounds = `${offsetBytes}-${offsetBytes + lengthBytes - 1}`;
@@ -139,7 +139,7 @@ export class S3Bucket implements OriginBucket {
         const { Body, ContentLength, ContentRange, ETag } = await client.getObject({ Bucket, ...request });
         const isRange = ContentRange === undefined ? lengthBytes === sizeBytes : ContentRange === `bytes ${bounds}/${sizeBytes}`;
         if (etagOf(ETag) === etag && isRange && (ContentLength ?? lengthBytes) === lengthBytes)
-          return await bodyOf(Body as Readable, lengthBytes);
+          return await bodyOf(Body as Readable, lengthBytes, into);
         (Body as Readable).destroy();
         if (ETag !== undefined && etagOf(ETag) !== etag) return null;
         return new CfsError("IO", `the store has not answered with bytes ${bounds} of ${shownName(key)} and their ETag`, {
