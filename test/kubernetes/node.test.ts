@@ -264,12 +264,22 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
       // Its worker drops the pages of open files, and the read has locked one.
       stuck = node = await bed.startNode();
       await untilWaiting(1);
+      const tasks = `/proc/${bed.workerOf(stuck)}/task`;
+      expect(
+        readdirSync(tasks)
+          .map((task) => readFileSync(`${tasks}/${task}/wchan`, "utf8"))
+          .join(),
+      ).toMatch(/folio|page/);
       process.kill(stuck.pid, "SIGKILL");
       node = await bed.startNode();
       await untilWaiting(1);
       process.kill(node.pid, "SIGTERM");
-      await untilWaiting(2);
-      expect([stuck.hasEnded(), node.hasEnded()]).toEqual([false, false]);
+      // In Linux 7.3 a kill ends that wait, so no pod needs the server to end.
+      if (stuck.hasEnded()) await expect.poll(() => node.hasEnded(), patiently).toBe(true);
+      else {
+        await untilWaiting(2);
+        expect([stuck.hasEnded(), node.hasEnded()]).toEqual([false, false]);
+      }
     } finally {
       process.kill(cluster.serverPid, "SIGCONT");
     }
