@@ -142,6 +142,7 @@ export class OriginKeeper {
 
 function infoOf({ setting, sums, problem }: OriginReport): OriginInfo {
   const { id: _id, root: _root, path, writer, ...options } = setting;
-  const { sizeBytes: listedBytes, queuedBytes: _queued, recordCount: _records, serial: _serial, voidSerial: _void, ...figures } = sums;
+  const { queuedBytes: _queued, recordCount: _records, doubtCount: _doubts, serial: _serial, voidSerial: _void, ...shown } = sums;
+  const { sizeBytes: listedBytes, ...figures } = shown;
   return { path: shownName(path), ...options, hasWriteBack: writer !== undefined, ...figures, listedBytes, skippedKeys: [], problem };
 }

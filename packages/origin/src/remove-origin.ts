@@ -17,14 +17,16 @@ async function mustHaveAllSent({ keeper, callsOf, node }: OriginHost, { path, se
       throw new CfsError("BUSY", `${shownName(path)} ${text}`, { details: { next: `${next}; or give that up with --force` } });
     };
     if (sums === undefined) return;
-    const { dirtyCount, dirtyBytes, goneCount, conflictCount, recordCount } = sums;
+    const { dirtyCount, dirtyBytes, goneCount, conflictCount, recordCount, doubtCount } = sums;
     if (dirtyCount + goneCount > 0)
       refuse(
         `has ${counted(dirtyCount + goneCount, "change")} with ${formatBytes(dirtyBytes)} that the bucket lacks`,
         "run: cfs admin origin flush PATH",
       );
     if (conflictCount > 0) refuse(`keeps ${counted(conflictCount, "conflict")}`, "see: cfs admin origin conflicts PATH");
-    if (recordCount === 0) return;
+    if (recordCount === doubtCount) return;
+    if (count === settleCount && doubtCount > 0)
+      refuse("has files that are open, or that a request without an answer could still undo", "stop the programs, and wait 20 minutes");
     if (count === settleCount) refuse("has written files that are still open", "stop the programs");
     await callsOf.ofInode(setting.root).originFlush(setting.id, null);
     await pause(node.parts.clock, settleMs);

@@ -37,6 +37,8 @@ export interface OriginSums {
   readonly goneCount: number;
   /** All records of write-back. Without one, its worker has nothing to read. */
   readonly recordCount: number;
+  /** The doubts among them. */
+  readonly doubtCount: number;
   /** Of the last change. */
   readonly serial: number;
   /** A key that has gone with this change or an earlier one stays in the bucket. */
@@ -55,6 +57,7 @@ export const noOriginSums: OriginSums = {
   recordCount: 0,
   serial: 0,
   voidSerial: 0,
+  doubtCount: 0,
 };
 
 export interface OriginRange {

@@ -135,7 +135,8 @@ export class UnsentState {
 
   /** A time of 0 ends it. */
   setDoubt(id: number, doubt: Doubt): void {
-    this.#sums.count(id, { recordCount: Number(doubt.untilMs > 0) - Number(this.doubtEndMs(id, doubt.key, doubt.etag) !== null) });
+    const doubtCount = Number(doubt.untilMs > 0) - Number(this.doubtEndMs(id, doubt.key, doubt.etag) !== null);
+    this.#sums.count(id, { recordCount: doubtCount, doubtCount });
     this.#doubts.set(doubtKey(id, doubt), doubt.untilMs > 0 ? doubt.untilMs : null);
   }
 
