@@ -1,7 +1,7 @@
 /** Needs root, FUSE and Chromium. What people see of origins: commands, warning, metrics, panel. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { OriginInfo } from "@cfs/api";
 import { shellWord } from "@cfs/core";
@@ -156,4 +156,23 @@ test.skipIf(why !== null)("an operator adds, fills, repairs and removes an origi
     for (const step of [addAndChange, fillAndEvict, failAndRecover, remove]) await step(scene);
   });
   expect(bucket.counts.other, "requests that could change the bucket").toBe(0);
+});
+
+test.skipIf(why !== null)("the dashboard and the metrics show an origin as it is", async () => {
+  using bucket = await MockBucket.start();
+  for (const [name, value] of Object.entries(MockBucket.env)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const key of ["deep/one", "deep/two"]) bucket.put(key, 10);
+  await buildDashboard();
+  await Operator.with({ nodes: 1, drives: 3 }, async (operator) => {
+    const at = (name) => join(operator.mount.path, name);
+    await mkdir(at("old"));
+    await operator.must(`admin origin add ${at("old/data")} s3://bucket --s3-endpoint ${bucket.endpoint}`);
+    await rename(at("old"), at("new"));
+    await expect.poll(() => operator.metrics(operator.node(1)), { timeout: 60_000 }).toContain('cfs_origin_files{path="/new/data"}');
+    const { page } = await openTab(await openBrowser(), JSON.parse(await operator.must("admin dashboard --json")).url);
+    for (const name of ["Files", "new", "data"]) await page.getByRole("link", { name, exact: true }).first().click();
+    await expectText(page, "Present files", /deep\s+not listed yet/);
+    await page.close();
+  });
 });
