@@ -105,11 +105,9 @@ async function measure(bed: OriginBed, name: string): Promise<Figures> {
   figures["small files by a second mount, per s"] = await read(second, "small");
   const write = (top: string, count: number, sizeBytes: number) => ["write", join(first.path, top), count, sizeBytes];
   figures["upload of a stream, MB/s"] = await timed(megabytes, write("up", 1, streamBytes), arrived(["up/0/0"], streamBytes));
-  figures["upload of small files, per s"] = await timed(
-    smallCount,
-    write("ups", smallCount, smallBytes),
-    arrived(smallKeys("ups"), smallBytes),
-  );
+  // s3fs would need minutes for all.
+  const keys = smallKeys("ups").slice(0, name === "s3fs" ? 100 : smallCount);
+  figures["upload of small files, per s"] = await timed(keys.length, write("ups", keys.length, smallBytes), arrived(keys, smallBytes));
   if (name !== "cfs") return figures;
   await must("cp", ["-r", ...["stream", "small"].map((top) => join(first.path, top)), join(first.path, "..")]);
   await bed.must("admin", "snapshot", "create", "/", "--name", "packed");
