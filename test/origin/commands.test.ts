@@ -165,12 +165,13 @@ test.skipIf(why !== null)("the dashboard and the metrics show an origin as it is
   for (const key of ["deep/one", "deep/two"]) bucket.put(key, 10);
   await buildDashboard();
   await Operator.with({ nodes: 1, drives: 3 }, async (operator) => {
-    const at = (name) => join(operator.mount.path, name);
+    const at = (name: string) => join(operator.mount.path, name);
     await mkdir(at("old"));
     await operator.must(`admin origin add ${at("old/data")} s3://bucket --s3-endpoint ${bucket.endpoint}`);
     await rename(at("old"), at("new"));
     await expect.poll(() => operator.metrics(operator.node(1)), { timeout: 60_000 }).toContain('cfs_origin_files{path="/new/data"}');
-    const { page } = await openTab(await openBrowser(), JSON.parse(await operator.must("admin dashboard --json")).url);
+    const { url } = JSON.parse(await operator.must("admin dashboard --json")) as { url: string };
+    const { page } = await openTab(await openBrowser(), url);
     for (const name of ["Files", "new", "data"]) await page.getByRole("link", { name, exact: true }).first().click();
     await expectText(page, "Present files", /deep\s+not listed yet/);
     await page.close();
