@@ -7,6 +7,7 @@
 import { constants } from "node:os";
 import { assert } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
+import type { DeviceMaps, MapsBinding } from "./device-maps.ts";
 import { HeldFragment } from "./held-fragment.ts";
 import type { ContainerCipher, FragmentHolder } from "./held-fragment.ts";
 import type { SectorBinding, SectorCipher } from "./sector-cipher.ts";
@@ -33,23 +34,23 @@ interface News {
   readonly failure: string;
 }
 
+interface StorePlace {
+  readonly fd: number;
+  readonly offset: number;
+  readonly container: number;
+  readonly pieces: readonly number[] | undefined;
+}
+
 interface Binding {
   adopt(wire: object, stream: number): number;
   setKey(key: Uint8Array): void;
-  lend(driveId: Uint8Array, folder: number, loan: number, cipher: SectorBinding | undefined): void;
+  lend(driveId: Uint8Array, folder: number, loan: number, cipher: SectorBinding | undefined, maps: MapsBinding | undefined): void;
   recall(driveId: Uint8Array, loan: number): void;
   order(name: Uint8Array, order: number, seed: Uint8Array): void;
   release(name: Uint8Array, order: number): void;
   expire(look: number): void;
   copy(order: number): Buffer;
-  store(
-    write: number,
-    orders: readonly number[],
-    fd: number,
-    offset: number,
-    cipher: SectorBinding | undefined,
-    container: number,
-  ): boolean;
+  store(write: number, orders: readonly number[], place: StorePlace, cipher: SectorBinding | undefined): boolean;
   takeNews(): Partial<News>;
   takeReads(): Float64Array;
   takeCounts(driveId: Uint8Array): [number, number];
@@ -100,13 +101,13 @@ export class DriveThreads implements WireDriver, FragmentHolder {
   }
 
   /**
-   * `folder` is the descriptor of the folder with the containers. Returns the recall. No read
-   * begins after its call, and no container is open when it resolves.
+   * `folder` is the descriptor of the folder with the containers, or with `maps` that of their
+   * device. Returns the recall. No read begins after its call, and none is left when it resolves.
    */
-  lend(driveId: string, folder: number, cipher?: SectorCipher): () => Promise<void> {
+  lend(driveId: string, folder: number, cipher?: SectorCipher, maps?: DeviceMaps): () => Promise<void> {
     const [name, loan] = [Buffer.from(driveId, "latin1"), this.#nextNumber()];
     const ended = new Promise<void>((resolve) => this.#loans.set(loan, resolve));
-    this.#binding.lend(name, folder, loan, cipher?.binding);
+    this.#binding.lend(name, folder, loan, cipher?.binding, maps?.binding);
     return () => {
       this.#binding.recall(name, loan);
       return ended;
@@ -127,9 +128,16 @@ export class DriveThreads implements WireDriver, FragmentHolder {
     };
   }
 
-  write(orders: readonly number[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number> {
+  write(
+    orders: readonly number[],
+    fd: number,
+    offsetBytes: number,
+    encryption?: ContainerCipher,
+    pieces?: readonly number[],
+  ): Promise<number> {
     const write = this.#nextNumber();
-    const isBegun = this.#binding.store(write, orders, fd, offsetBytes, encryption?.cipher.binding, encryption?.container ?? 0);
+    const place = { fd, offset: offsetBytes, container: encryption?.container ?? 0, pieces };
+    const isBegun = this.#binding.store(write, orders, place, encryption?.cipher.binding);
     assert(isBegun || this.#isClosing, "a fragment is held until its only write");
     return isBegun ? new Promise((resolve) => this.#writes.set(write, resolve)) : Promise.resolve(constants.errno.EAGAIN);
   }

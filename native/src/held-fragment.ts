@@ -15,8 +15,17 @@ export interface ContainerCipher {
 }
 
 export interface FragmentHolder {
-  /** Resolves with an errno, or 0. The descriptor must stay open until then. */
-  write(orders: readonly number[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number>;
+  /**
+   * Resolves with an errno, or 0. The descriptor must stay open until then. If it is that of a raw
+   * device, `pieces` has the offset and the length of each place there, in turns.
+   */
+  write(
+    orders: readonly number[],
+    fd: number,
+    offsetBytes: number,
+    encryption?: ContainerCipher,
+    pieces?: readonly number[],
+  ): Promise<number>;
 }
 
 const payloadLengthOffset = 40;
@@ -37,10 +46,16 @@ export class HeldFragment {
   }
 
   /** One after the other, by a thread. See `FragmentHolder`. */
-  static write(fragments: readonly HeldFragment[], fd: number, offsetBytes: number, encryption?: ContainerCipher): Promise<number> {
+  static write(
+    fragments: readonly HeldFragment[],
+    fd: number,
+    offsetBytes: number,
+    encryption?: ContainerCipher,
+    pieces?: readonly number[],
+  ): Promise<number> {
     const [first] = fragments;
     assert(first !== undefined && fragments.every((one) => one.#holder === first.#holder), "a write has fragments of one node");
     const orders = fragments.map((one) => one.#order);
-    return first.#holder.write(orders, fd, offsetBytes, encryption);
+    return first.#holder.write(orders, fd, offsetBytes, encryption, pieces);
   }
 }

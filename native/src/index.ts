@@ -16,6 +16,7 @@ export { NativeAppends } from "./appends.ts";
 export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";
 export { DataThreads } from "./data-threads.ts";
 export type { BlocksFetch, StoredChunk } from "./data-threads.ts";
+export { DeviceMaps } from "./device-maps.ts";
 export { DriveThreads } from "./drive-threads.ts";
 export type { DriveThreadsOptions } from "./drive-threads.ts";
 export { HeldFragment } from "./held-fragment.ts";

@@ -9,7 +9,7 @@ use crate::threads::{WatchedThreads, sockets_of};
 use crate::watch::Watched;
 use crate::wire::WireBinding;
 use cfs_data::View;
-use cfs_drive::{Cipher, DriveCipher, Options, Place, Service};
+use cfs_drive::{Cipher, DriveCipher, Extent, Maps, Options, Piece, Place, Service};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::rc::Rc;
@@ -36,6 +36,40 @@ pub struct DriveNews {
     pub stored: Option<Vec<u32>>,
     pub unordered: Option<i64>,
     pub failure: Option<String>,
+}
+
+/// Where fragments are written.
+#[napi(object)]
+pub struct StorePlace {
+    pub fd: i32,
+    pub offset: i64,
+    pub container: i64,
+    /// On a raw device: the offset and the length of each piece, in turns.
+    pub pieces: Option<Vec<i64>>,
+}
+
+#[napi]
+pub struct MapsBinding {
+    maps: Arc<Maps>,
+}
+
+#[napi]
+impl MapsBinding {
+    #[napi(constructor)]
+    pub fn new(bytes_max: i64) -> Self {
+        Self { maps: Arc::new(Maps::new(bytes_max as usize)) }
+    }
+
+    #[napi]
+    pub fn set(&self, container: i64, extents: &[f64]) {
+        let extent_of = |words: &[f64]| Extent { logical: words[0] as u32, block: words[1] as u64, count: words[2] as u32 };
+        self.maps.set(container as u64, extents.chunks_exact(3).map(extent_of).collect());
+    }
+
+    #[napi]
+    pub fn has(&self, container: i64) -> bool {
+        self.maps.has(container as u64)
+    }
 }
 
 #[napi]
@@ -74,10 +108,10 @@ impl DriveBinding {
     }
 
     #[napi]
-    pub fn lend(&self, drive_id: &[u8], folder: i32, loan: u32, cipher: Option<&SectorBinding>) {
+    pub fn lend(&self, drive_id: &[u8], folder: i32, loan: u32, cipher: Option<&SectorBinding>, maps: Option<&MapsBinding>) {
         let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
         let decrypt = xts.map(|xts| -> DriveCipher { Box::new(move |bytes, file, offset| xts.decrypt(bytes, file, offset).is_ok()) });
-        self.with(|service| service.lend(drive_id, folder, loan, decrypt));
+        self.with(|service| service.lend(drive_id, folder, maps.map(|maps| Arc::clone(&maps.maps)), loan, decrypt));
     }
 
     #[napi]
@@ -108,10 +142,14 @@ impl DriveBinding {
 
     /// False: nothing is written, and no news follow.
     #[napi]
-    pub fn store(&self, number: u32, orders: Vec<u32>, fd: i32, offset: i64, cipher: Option<&SectorBinding>, container: i64) -> bool {
+    pub fn store(&self, number: u32, orders: Vec<u32>, place: StorePlace, cipher: Option<&SectorBinding>) -> bool {
+        let StorePlace { fd, offset, container, pieces } = place;
+        let words = pieces.unwrap_or_default();
+        let pieces = words.chunks_exact(2).map(|pair| Piece { offset: pair[0] as u64, length: pair[1] as usize }).collect();
         let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
         let encrypt = xts.map(|xts| -> Cipher { Box::new(move |bytes, offset| xts.encrypt(bytes, container as u64, offset).is_ok()) });
-        u64::try_from(offset).is_ok_and(|offset| self.with(|service| service.store(number, &orders, Place { fd, offset, encrypt })))
+        let place = Place { fd, offset: offset as u64, pieces, encrypt };
+        offset >= 0 && words.iter().all(|&word| word >= 0) && self.with(|service| service.store(number, &orders, place))
     }
 
     #[napi]

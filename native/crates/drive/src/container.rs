@@ -1,9 +1,11 @@
 //! The way of one read through its container: the ring opens the file, reads, and closes it.
 //!
 //! No file stays open. So a removed container needs no message, and a drive of any size needs no
-//! more descriptors than it has reads in flight.
+//! more descriptors than it has reads in flight. On a raw device, the ring reads the pieces that
+//! the map names, one after the other.
 //! Invariant: each step is reported in the slot of the read, and the last one leaves nothing open.
 
+use crate::maps::Piece;
 use crate::tables::Loan;
 use cfs_uring::{ForeignView, Operation, Reactor};
 use std::ffi::CString;
@@ -19,6 +21,7 @@ enum Step {
     Opening { is_direct: bool },
     Reading(RawFd),
     Closing,
+    Pieces { container: u64, pieces: Vec<Piece>, done_count: usize },
 }
 
 /// What a step has brought.
@@ -47,6 +50,52 @@ impl Container {
         container
     }
 
+    /// `pieces` are those that the map of the loan has for the read.
+    ///
+    /// # Safety
+    /// The memory stays in place until the result has come.
+    pub unsafe fn on_device(
+        loan: Arc<Loan>,
+        container: u64,
+        pieces: Vec<Piece>,
+        view: ForeignView,
+        slot: usize,
+        reactor: &mut Reactor,
+    ) -> Self {
+        let read = Self { loan, slot, name: CString::default(), step: Step::Pieces { container, pieces, done_count: 0 } };
+        // SAFETY: the caller keeps the memory.
+        unsafe { read.begin_piece(view, reactor) };
+        read
+    }
+
+    /// # Safety
+    /// As for `advance`.
+    unsafe fn begin_piece(&self, view: ForeignView, reactor: &mut Reactor) {
+        let Step::Pieces { pieces, done_count, .. } = &self.step else { unreachable!("only a device has pieces") };
+        let (skipped, piece) = (pieces[..*done_count].iter().map(|piece| piece.length).sum(), pieces[*done_count]);
+        assert!(skipped + piece.length <= view.length, "the pieces of a read fit its memory");
+        let part = ForeignView { address: view.address.wrapping_add(skipped), length: piece.length };
+        // SAFETY: the caller keeps the memory, and the loan keeps the device open.
+        unsafe { reactor.transfer(self.slot, Operation::Read, self.loan.folder, piece.offset, &[part]) };
+    }
+
+    /// # Safety
+    /// As for `advance`.
+    unsafe fn end_piece(&mut self, result: i64, target: Option<(u64, ForeignView)>, reactor: &mut Reactor) -> Progress {
+        let Step::Pieces { container, pieces, done_count } = &mut self.step else { unreachable!("only a device has pieces") };
+        let failed = Progress { result: Some(-i64::from(libc::EIO)), is_over: true };
+        let Some((offset, view)) = target.filter(|_| result == pieces[*done_count].length as i64) else { return failed };
+        *done_count += 1;
+        if *done_count < pieces.len() {
+            // SAFETY: the caller keeps the memory.
+            unsafe { self.begin_piece(view, reactor) };
+            return Progress::default();
+        }
+        // Places that were freed meanwhile can have the bytes of their next owner.
+        let now = self.loan.maps.as_ref().and_then(|maps| maps.locate(*container, offset, view.length));
+        if now.as_ref() == Some(pieces) { Progress { result: Some(view.length as i64), is_over: true } } else { failed }
+    }
+
     fn begin_open(&mut self, is_direct: bool, reactor: &mut Reactor) {
         self.step = Step::Opening { is_direct };
         let flags = if is_direct { FLAGS | libc::O_DIRECT } else { FLAGS };
@@ -61,6 +110,8 @@ impl Container {
     /// The memory stays in place until the result has come.
     pub unsafe fn advance(&mut self, result: i64, target: Option<(u64, ForeignView)>, reactor: &mut Reactor) -> Progress {
         match (&self.step, target) {
+            // SAFETY: the caller keeps the memory.
+            (Step::Pieces { .. }, _) => unsafe { self.end_piece(result, target, reactor) },
             // Some file systems refuse O_DIRECT.
             (Step::Opening { is_direct: true }, Some(_)) if result == -i64::from(libc::EINVAL) => {
                 self.begin_open(false, reactor);

@@ -9,6 +9,7 @@ mod buffers;
 mod container;
 mod link;
 mod mailbox;
+mod maps;
 mod pushes;
 mod reads;
 mod reports;
@@ -20,6 +21,7 @@ mod window;
 mod worker;
 
 pub use link::Link;
+pub use maps::{Extent, Maps, Piece};
 pub use pushes::{Pushes, proof_of};
 pub use reports::News;
 pub use service::{Options, Service};

@@ -6,6 +6,7 @@
 use crate::buffers::Buffer;
 use crate::container::{Container, Progress};
 use crate::link::{Link, Shared};
+use crate::maps::Piece;
 use crate::request::{Permit, reply_start};
 use crate::service::Common;
 use crate::tables::Loan;
@@ -163,8 +164,12 @@ impl Reads {
         while let Some(queue) = shared.session.requests(stream).filter(|_| !shared.is_finished) {
             let Some(request) = queue.pop_front() else { break };
             let admitted = self.common.tables.read().unwrap_or_else(PoisonError::into_inner).admit(&request.head);
-            match admitted {
-                Some((permit, loan)) if 2 * self.given_up_count < self.flights.len() => {
+            let located = admitted.and_then(|(permit, loan)| match &loan.maps {
+                Some(maps) => maps.locate(permit.container, permit.offset, permit.length).map(|pieces| (permit, loan, Some(pieces))),
+                None => Some((permit, loan, None)),
+            });
+            match located {
+                Some((permit, loan, pieces)) if 2 * self.given_up_count < self.flights.len() => {
                     let Permit { id, container, offset, length, .. } = permit;
                     let is_own_limit = served.busy_bytes + length > served.window.bytes();
                     served.is_limited = is_own_limit || self.busy_bytes + length > BUSY_BYTES_MAX + self.extra_bytes;
@@ -176,7 +181,8 @@ impl Reads {
                     if let Some(buffer) = self.common.buffers.take(length) {
                         self.starved.pop_front();
                         let (start, began) = (reply_start(id, length), Instant::now());
-                        self.begin(served, Read { link, request: Some(request), start, buffer, container, offset, began }, loan, reactor);
+                        let read = Read { link, request: Some(request), start, buffer, container, offset, began };
+                        self.begin(served, read, loan, pieces, reactor);
                     } else {
                         served.unanswered.push(request);
                     }
@@ -197,12 +203,16 @@ impl Reads {
         }
     }
 
-    fn begin(&mut self, served: &mut Served, read: Read, loan: Arc<Loan>, reactor: &mut Reactor) {
+    fn begin(&mut self, served: &mut Served, read: Read, loan: Arc<Loan>, pieces: Option<Vec<Piece>>, reactor: &mut Reactor) {
         let slot = self.free_slots.pop().expect("a slot is free");
         for bytes in [&mut self.busy_bytes, &mut served.busy_bytes, &mut served.reading_bytes] {
             *bytes += read.buffer.length;
         }
-        let file = Container::open(loan, read.container, slot, reactor);
+        let file = match pieces {
+            // SAFETY: `flights` keeps the buffer until the result has come.
+            Some(pieces) => unsafe { Container::on_device(loan, read.container, pieces, read.buffer.view(), slot, reactor) },
+            None => Container::open(loan, read.container, slot, reactor),
+        };
         self.flights[slot] = Some(Flight { file, read: Some(read), is_given_up: false });
     }
 

@@ -3,6 +3,7 @@
 use crate::buffers::Buffers;
 use crate::link::Link;
 use crate::mailbox::Mailbox;
+use crate::maps::Maps;
 use crate::pushes::{Intake, Pushes};
 use crate::reads::READ_SLOTS;
 use crate::reports::{News, Reports};
@@ -121,9 +122,9 @@ impl Service {
         self.tables().key = Some(key);
     }
 
-    /// The folder of the containers must stay open until the news name the number of the loan.
-    pub fn lend(&self, drive_id: &[u8], folder: RawFd, number: u32, decrypt: Option<DriveCipher>) {
-        let loan = Loan::new(folder, number, decrypt, Arc::clone(&self.common.reports));
+    /// The folder or the device must stay open until the news name the number of the loan.
+    pub fn lend(&self, drive_id: &[u8], folder: RawFd, maps: Option<Arc<Maps>>, number: u32, decrypt: Option<DriveCipher>) {
+        let loan = Loan::new(folder, maps, number, decrypt, Arc::clone(&self.common.reports));
         let old = self.tables().lend(drive_id, loan);
         self.end_loan(old);
     }
@@ -136,7 +137,7 @@ impl Service {
     /// number. False: one of them has not passed its check, or is gone, and nothing is written.
     pub fn store(&self, number: u32, orders: &[u32], place: Place) -> bool {
         let Some((fragments, home)) = self.common.pushes.take_passed(orders) else { return false };
-        home.post(|letters| letters.stores.push(Store { number, place, fragments }));
+        home.post(|letters| letters.stores.push(Store::new(number, place, fragments)));
         true
     }
 

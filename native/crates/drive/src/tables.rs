@@ -5,6 +5,7 @@
 //! drive, also if that has the same path.
 
 use crate::container::is_local;
+use crate::maps::Maps;
 use crate::reports::Reports;
 use crate::request::{self, Key, Permit};
 use std::collections::BTreeMap;
@@ -20,8 +21,9 @@ pub type Cipher = Box<dyn Fn(&mut [u8], u64) -> bool + Send + Sync>;
 pub type DriveCipher = Box<dyn Fn(&mut [u8], u64, u64) -> bool + Send + Sync>;
 
 pub struct Loan {
-    /// It has the containers of the drive.
+    /// It has the containers of the drive. With `maps` it is a raw device.
     pub folder: RawFd,
+    pub maps: Option<Arc<Maps>>,
     pub is_local: bool,
     /// None: the drive is plain.
     pub decrypt: Option<DriveCipher>,
@@ -33,8 +35,8 @@ pub struct Loan {
 }
 
 impl Loan {
-    pub fn new(folder: RawFd, number: u32, decrypt: Option<DriveCipher>, reports: Arc<Reports>) -> Self {
-        Self { folder, is_local: is_local(folder), decrypt, number, counts: Default::default(), is_recalled: false.into(), reports }
+    pub fn new(folder: RawFd, maps: Option<Arc<Maps>>, number: u32, decrypt: Option<DriveCipher>, reports: Arc<Reports>) -> Self {
+        Self { folder, maps, is_local: is_local(folder), decrypt, number, counts: Default::default(), is_recalled: false.into(), reports }
     }
 
     /// The limit is that of disk-use.ts: 2 ms, and the bytes at 500 MB/s.

@@ -90,7 +90,7 @@ impl Worker {
             Wake::Transferred { slot: slot @ ..READ_SLOTS, result } => {
                 (self.reads.advance(slot, result, &mut self.links, &mut self.reactor), 0)
             }
-            Wake::Transferred { slot, result } => return self.stores.end(slot, result, &self.common.reports),
+            Wake::Transferred { slot, result } => return self.stores.end(slot, result, &mut self.reactor, &self.common.reports),
             Wake::Send { token, step } => {
                 let link = self.sends.link_of(token);
                 let mut guard = self.links.get(&link).map(|served| served.link.lock());
