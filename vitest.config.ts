@@ -29,6 +29,7 @@ const storedData = "test/releases/stored-data.test.ts";
 const dataTests = [
   "packages/storage/src/journal/journal-{kill,crash.prop}.test.ts",
   "packages/storage/src/kv/{mirrored-kv-kill,mirrored-kv-faults.prop,value-files}.test.ts",
+  "packages/storage/src/raw/power-cuts.prop.test.ts",
   "packages/replication/src/group-log/group-log-{damage,crash.prop,faults.prop,reuse.prop}.test.ts",
   "packages/testkit/src/{sim/regressions,shard/batch-crashes}.test.ts",
   "packages/testkit/src/sim/{together,power}/*.test.ts",
@@ -37,6 +38,7 @@ const dataTests = [
   "test/crash/{answered,crash,damaged-drives}.test.ts",
   "test/cluster/{synced-writes,power-cut}.test.ts",
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
+  "test/drives/raw-devices.test.ts",
   "test/nfs/reclaims.test.ts",
   "test/rescue/damaged-state.test.ts",
 ];

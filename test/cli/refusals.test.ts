@@ -152,7 +152,7 @@ test("a drive of a format from the future", () => {
   writeFileSync(path, text.replace('"format": 2', '"format": 99'));
   unchanged(old, () => {
     const ran = start(old);
-    expectRefusal(ran, 1, /^cfs: NOT_SUPPORTED: .*format 99, and this cfs reads formats up to 3/);
+    expectRefusal(ran, 1, /^cfs: NOT_SUPPORTED: .*format 99, and this cfs reads formats up to 5/);
     // It would be refused with that, too.
     expect(ran.err).not.toContain("--degraded");
     expectRefusal(start(old, "--degraded"), 1, /^cfs: NOT_SUPPORTED: .*format 99/);

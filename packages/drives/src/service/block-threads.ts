@@ -131,7 +131,7 @@ export class BlockThreads {
       if (!(reason instanceof CfsError)) throw reason;
     });
     if (containers.get(driveId) === drive)
-      this.#withThreads((threads) => folder?.lend?.((fd, cipher) => threads.lend(driveId, fd, cipher)));
+      this.#withThreads((threads) => folder?.lend?.((fd, cipher, maps) => threads.lend(driveId, fd, cipher, maps)));
   }
 
   /** The quick and the slow reads of a drive since the last call. */

@@ -194,3 +194,32 @@ describe.each(threadKinds)("writes of drive threads: %s", (kind) => {
     if (end === "answers") await Promise.all([storing, term]);
   });
 });
+
+describe.each<BlockBedKind>(["no io_uring", ...threadKinds])("on a raw device: %s", (kind) => {
+  const who = kind === "no io_uring" ? "loop" : "thread";
+
+  test.each([false, true])("fragments cross the ends of areas (encrypted: %s)", patiently, async (isEncrypted) => {
+    await using bed = await BlockBed.open(kind, { isEncrypted, hasInbox: true, hasDevice: true });
+    const [mount, pushes] = [await bed.mount(), [640, 1, 200, 3, 300].map(newPush)];
+    expect(await Promise.all(pushes.map((one) => push(bed, mount, one)))).toEqual(Array(5).fill(who));
+    expect(bed.loopCount).toBe(who === "loop" ? 5 : 0);
+    expect((await readFile(join(bed.directory, "device"))).includes(pushes[0]!.bytes.subarray(8192, 8256))).toBe(!isEncrypted);
+  });
+
+  test("an old ticket never shows the next owner of its place", patiently, async () => {
+    await using bed = await BlockBed.open(kind, { hasDevice: true });
+    const [mount, seen] = [await bed.mount(), new Set<string>()];
+    // The device has 16 MiB, so each place changes its owner several times.
+    for (let round = 1; round <= 40; round++) {
+      const { place, ticket } = await bed.store(Buffer.alloc(2 << 20, round));
+      const reads = Array.from({ length: 8 }, () => mount.read(ticket, 0, 2 << 20));
+      await reads[0];
+      await bed.drive.free(place, 2 << 20, 1);
+      const next = await bed.store(Buffer.alloc(2 << 20, 255));
+      for (const answer of await Promise.all([...reads, mount.read(ticket, 0, 2 << 20)]))
+        for (let at = 0; at < answer.length; at += 4096) seen.add(answer[at] === round ? "own" : String(answer[at]));
+      await bed.drive.free(next.place, 2 << 20, 1);
+    }
+    expect([...seen].toSorted()).toEqual(["0", "own"]);
+  });
+});

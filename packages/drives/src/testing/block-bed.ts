@@ -10,6 +10,7 @@ import { decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
 import type { PushedName } from "@cfs/session";
 import { AbandonableIo, Drive, DriveKeys, MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
 import type { Containers, Io } from "@cfs/storage";
+import { FileDevices } from "@cfs/storage/testing/devices";
 import { BlockService } from "../service/block-service.ts";
 import { BlockThreads } from "../service/block-threads.ts";
 import { FragmentInbox } from "../service/fragment-inbox.ts";
@@ -24,6 +25,8 @@ export interface BlockBedOptions {
   readonly isEncrypted?: boolean;
   /** Container 1 of an encrypted drive, from before its key. */
   readonly plainContainer?: Uint8Array;
+  /** The containers lie on a device in the file `device`, whose areas have 1 MiB. */
+  readonly hasDevice?: boolean;
   /** Without it, the pushes that reach the event loop are listed in `pushed`. */
   readonly hasInbox?: boolean;
   readonly transferBytes?: number;
@@ -108,12 +111,15 @@ export class BlockBed {
 
   static async open(kind: BlockBedKind, options: BlockBedOptions = {}): Promise<BlockBed> {
     const engine = kind === "no io_uring" ? "threads" : "automatic";
-    const io = kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine });
+    const devices = new FileDevices(kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine }));
+    const io = devices.filter();
     const directory = kind === "memory" ? "/d" : await mkdtemp(fileURLToPath(new URL("../../node_modules/blocks-", import.meta.url)));
     const keys = options.isEncrypted === true ? await encrypting(io, directory, options) : null;
     const bed = new BlockBed(keys?.io ?? io, directory, kind, options);
     if (keys !== null) bed.convert = (container) => keys.driveOf(directory).convert(container);
     await io.makeDirectory(directory);
+    if (options.hasDevice === true)
+      await io.devices.attach(directory, await devices.formatted(`${directory}/device`, 16, 256), keys !== null);
     await (await bed.containers.open("d", directory)).beginTerm(1);
     await bed.threads.lend(bed.containers, "d");
     await bed.#listen(options);

@@ -11,6 +11,7 @@ import type { HeldFragment } from "@cfs/native";
 
 import { Abandonment } from "./abandonment.ts";
 import type { BufferPool } from "./buffer-pool.ts";
+import type { Devices } from "./devices.ts";
 import { writeHeld } from "./io.ts";
 import type { Io, IoFile, IoKind, OpenOptions } from "./io.ts";
 
@@ -43,6 +44,18 @@ export class AbandonableIo implements Io {
 
   get pool(): BufferPool {
     return this.below.pool;
+  }
+
+  get devices(): Devices | undefined {
+    const [{ devices }, waits] = [this.below, this.#waits];
+    return (
+      devices && {
+        check: (folder, wish) => waits.run(folder, () => devices.check(folder, wish)),
+        format: (folder, wish, ids) => waits.run(folder, () => devices.format(folder, wish, ids)),
+        attach: (folder, name, isEncrypted) =>
+          waits.run(folder, () => devices.attach(folder, name, isEncrypted), { onLate: (device) => device?.close() }),
+      }
+    );
   }
 
   open(path: string, options: OpenOptions): Promise<IoFile> {

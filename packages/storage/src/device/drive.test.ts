@@ -97,8 +97,8 @@ describe("a drive", () => {
     [
       "a format to come",
       "/a",
-      () => put("/a/identity.json", JSON.stringify({ format: 4 })),
-      /NOT_SUPPORTED: .* has format 4, and this cfs reads formats up to 3/,
+      () => put("/a/identity.json", JSON.stringify({ format: 6 })),
+      /NOT_SUPPORTED: .* has format 6, and this cfs reads formats up to 5/,
     ],
     [
       "an old format",

@@ -5,6 +5,8 @@
  *   DRIVE/lock            one process at a time  DRIVE/segments/  fragments      DRIVE/state/  RocksDB
  *   DRIVE/ballast         room for hard times
  *
+ * With a raw device the fragments lie there, and the folder keeps all else.
+ *
  * Invariant: nothing but `Drive.format` writes into a directory that has no identity, so a drive that is not mounted is never filled by mistake.
  */
 import { statfs } from "node:fs/promises";
@@ -14,11 +16,13 @@ import type { Clock, ClusterId, DriveId, NodeId, Random } from "@cfs/core";
 
 import { lacksKey } from "../encryption/drive-keys.ts";
 import type { DriveKeys } from "../encryption/drive-keys.ts";
+import { claimIn, claimName } from "../raw/device-search.ts";
 import { Ballast } from "./ballast.ts";
+import type { AttachedDevice, Devices, DeviceWish } from "./devices.ts";
 import type { DriveLock, DriveLocker } from "./drive-lock.ts";
 import { lockDrive } from "./drive-lock.ts";
-import { commitIdentity, driveFormat, identityName, readIdentity, readPendingIdentity, writePendingIdentity } from "./identity.ts";
-import type { DriveIdentity } from "./identity.ts";
+import { commitIdentity, formatOf, identityName, readIdentity, readPendingIdentity, writePendingIdentity } from "./identity.ts";
+import type { DeviceName, DriveIdentity } from "./identity.ts";
 import type { Io } from "./io.ts";
 import { blockBytes, openDurable } from "./io.ts";
 
@@ -85,10 +89,20 @@ export class Drive {
   readonly path: string;
   readonly identity: DriveIdentity;
   readonly ballast: Ballast;
+  /** Null: its containers are files. */
+  readonly device: AttachedDevice | null;
   readonly #parts: DriveParts;
   readonly #lock: DriveLock;
 
-  private constructor(parts: DriveParts, path: string, identity: DriveIdentity, ballast: Ballast, lock: DriveLock) {
+  private constructor(
+    parts: DriveParts,
+    path: string,
+    identity: DriveIdentity,
+    ballast: Ballast,
+    lock: DriveLock,
+    device: AttachedDevice | null,
+  ) {
+    this.device = device;
     this.#parts = parts;
     this.ballast = ballast;
     this.path = path;
@@ -106,27 +120,33 @@ export class Drive {
   }
 
   /** Makes an empty directory a drive of the cluster and opens it. */
-  static async format(parts: DriveParts, path: string, owner: DriveOwner): Promise<Drive> {
-    return (await Drive.prepare(parts, path, owner)).commit();
+  static async format(parts: DriveParts, path: string, owner: DriveOwner, wish?: DeviceWish): Promise<Drive> {
+    const prepared = await Drive.prepare(parts, path, owner, wish);
+    return prepared.commit().catch((reason: unknown) => {
+      prepared.cancel();
+      throw reason;
+    });
   }
 
   /**
    * Makes an empty directory ready to be a drive, all but the name of its identity. Where several drives belong together, all are prepared before the first one is
    * committed: so a drive with an identity proves that the others have theirs, at least pending (`finishFormat`).
    */
-  static async prepare(parts: DriveParts, path: string, owner: DriveOwner): Promise<PreparedDrive> {
+  static async prepare(parts: DriveParts, path: string, owner: DriveOwner, wish?: DeviceWish): Promise<PreparedDrive> {
     await checkNew(parts.io, path);
     const lock = (parts.lock ?? lockDrive)(path);
     try {
       await checkWritable(parts, path);
       const driveId = Buffer.from(parts.random.bytes(new Uint8Array(16))).toString("hex") as DriveId;
+      const device = wish && (await devicesOf(parts.io).format(path, wish, { deviceId: driveId, clusterId: owner.clusterId }));
+      await dropOtherClaims(parts.io, path, device);
       const createdAt = new Date(parts.clock.wallTime().sec * 1000).toISOString();
       const { clusterId, nodeId, node = 1 } = owner;
-      const plain: DriveIdentity = { format: driveFormat, clusterId, nodeId, node, driveId, createdAt };
+      const plain: DriveIdentity = { format: formatOf({ device }), clusterId, nodeId, node, driveId, createdAt, ...(device && { device }) };
       const identity = (await parts.keys?.withNewKey(plain)) ?? plain;
       await makeDirectories(parts.io, path);
       await writePendingIdentity(parts.io, path, identity);
-      const drive = new Drive(parts, path, identity, await Ballast.open(parts.io, path), lock);
+      const drive = new Drive(parts, path, identity, await Ballast.open(parts.io, path), lock, await attach(parts, path, identity));
       // Last: what has an identity is whole.
       return { commit: () => commitIdentity(parts.io, path).then(() => drive), cancel: () => drive.close() };
     } catch (reason) {
@@ -148,13 +168,14 @@ export class Drive {
       if ((await parts.io.freeBytes(path)) < ballast.bytes) await ballast.drop();
       await checkWritable(parts, path).catch(unlessFull);
       if (directories.some((name) => !names.includes(name))) await makeDirectories(parts.io, path);
-      return new Drive(parts, path, identity, ballast, lock);
+      return new Drive(parts, path, identity, ballast, lock, await attach(parts, path, identity));
     } catch (reason) {
       lock.release();
       throw reason;
     }
   }
 
+  /** Of the folder, which has journal and state. */
   async capacity(): Promise<DriveCapacity> {
     const totalBytes = await (this.#parts.totalBytes ?? totalBytesOf)(this.path);
     const freeBytes = await this.#parts.io.freeBytes(this.path);
@@ -162,14 +183,31 @@ export class Drive {
     return { totalBytes, freeBytes, reserveBytes, usableBytes: Math.max(0, freeBytes - reserveBytes) };
   }
 
-  /** Gives the lock back; idempotent. */
+  /** Gives the lock and the device back; idempotent. */
   close(): void {
+    this.device?.close();
     this.#lock.release();
   }
 
   [Symbol.dispose](): void {
     this.close();
   }
+}
+
+export function devicesOf({ devices }: Io): Devices {
+  if (devices === undefined) throw new CfsError("NOT_SUPPORTED", "this program cannot use a drive with a raw device");
+  return devices;
+}
+
+/** A server with a key encrypts each drive before it uses it. */
+async function attach({ io, keys }: DriveParts, path: string, { device }: DriveIdentity): Promise<AttachedDevice | null> {
+  return device === undefined && io.devices === undefined ? null : devicesOf(io).attach(path, device, keys?.isOn === true);
+}
+
+/** Those of formats that were interrupted. */
+async function dropOtherClaims(io: Io, path: string, own: DeviceName | undefined): Promise<void> {
+  for (const name of await io.list(path))
+    if (claimIn(name) !== null && name !== (own && claimName(own))) await io.unlink(`${path}/${name}`);
 }
 
 /** Throws why the directory cannot become a drive; writes nothing. */
@@ -181,7 +219,7 @@ export async function checkNew(io: Io, path: string): Promise<void> {
       details: { next: `use an empty directory, or start this one with: cfs server start --data ${path}` },
     });
   }
-  let other = names.find((name) => !harmless.has(name) && !directories.some((directory) => directory === name));
+  let other = names.find((name) => !harmless.has(name) && claimIn(name) === null && !directories.some((directory) => directory === name));
   for (const name of directories) if (names.includes(name) && (await io.list(`${path}/${name}`)).length > 0) other ??= name;
   if (other !== undefined) throw new CfsError("NOT_EMPTY", `${path} is not empty: it contains ${other}; use an empty directory`);
 }

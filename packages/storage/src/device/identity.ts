@@ -7,19 +7,22 @@
  *
  * { "format": 2, "clusterId": 32 hex, "nodeId": 32 hex, "node": its number, 1 where it is missing, "driveId": 32 hex, "createdAt": ISO time }
  * An encrypted drive has format 3, which older releases refuse, and "wraps": [{ "keyId", "sealed" }].
+ * A drive with a raw device has format 4, or 5 if it is encrypted, and "device": { "id", "path", "sizeBytes" }.
  * More members may follow: they are kept out.
  */
 import { CfsError } from "@cfs/core";
 import type { ClusterId, DriveId, NodeId } from "@cfs/core";
 
 import type { Io } from "./io.ts";
-import { openPlain } from "./io.ts";
+import { blockBytes, openPlain } from "./io.ts";
 
 /** What an identity is called until all drives of a new node have theirs. */
 const pendingName = "identity.json.tmp";
 export const identityName = "identity.json";
 export const driveFormat = 2;
 export const encryptedDriveFormat = 3;
+export const deviceDriveFormat = 4;
+const encryptedDeviceDriveFormat = 5;
 /** An identity is far smaller; more is no identity. */
 const identityBytesMax = 65_536;
 const idPattern = /^[0-9a-f]{32}$/;
@@ -35,6 +38,31 @@ function isWrap(value: unknown): value is KeyWrap {
   return typeof keyId === "string" && /^[0-9a-f]{16}$/.test(keyId) && typeof sealed === "string";
 }
 
+/** The raw device that has the containers of a drive. Its labels have the id. */
+export interface DeviceName {
+  readonly id: string;
+  /** As it was named then. The kernel can give it another one. */
+  readonly path: string;
+  readonly sizeBytes: number;
+}
+
+function isDeviceName(value: unknown): value is DeviceName {
+  const { id, path, sizeBytes } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return (
+    typeof id === "string" &&
+    idPattern.test(id) &&
+    typeof path === "string" &&
+    Number.isSafeInteger(sizeBytes) &&
+    Number(sizeBytes) >= blockBytes
+  );
+}
+
+/** A release refuses a drive with a member that it does not know. */
+export function formatOf({ wraps, device }: { readonly wraps?: unknown; readonly device?: unknown }): number {
+  if (device === undefined) return wraps === undefined ? driveFormat : encryptedDriveFormat;
+  return wraps === undefined ? deviceDriveFormat : encryptedDeviceDriveFormat;
+}
+
 export interface DriveIdentity {
   readonly format: number;
   readonly clusterId: ClusterId;
@@ -45,6 +73,7 @@ export interface DriveIdentity {
   readonly createdAt: string;
   /** Only of an encrypted drive. */
   readonly wraps?: readonly KeyWrap[];
+  readonly device?: DeviceName;
 }
 
 export function parseIdentity(text: string, path: string): DriveIdentity {
@@ -67,10 +96,10 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
     createdAt,
   } = fields as Readonly<Record<"format" | "clusterId" | "nodeId" | "node" | "driveId" | "createdAt", unknown>>;
   if (typeof format !== "number" || !Number.isSafeInteger(format) || format < 1) throw damaged("its format is not a number");
-  if (format > encryptedDriveFormat) {
+  if (format > encryptedDeviceDriveFormat) {
     throw new CfsError(
       "NOT_SUPPORTED",
-      `${path} has format ${format}, and this cfs reads formats up to ${encryptedDriveFormat}; start the cfs that wrote it, or a newer one`,
+      `${path} has format ${format}, and this cfs reads formats up to ${encryptedDeviceDriveFormat}; start the cfs that wrote it, or a newer one`,
     );
   }
   if (format < driveFormat) {
@@ -84,12 +113,12 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
   if (typeof node !== "number" || !Number.isSafeInteger(node) || node < 1) throw damaged("the number of its node is none");
   if (typeof createdAt !== "string") throw damaged("its createdAt is missing");
   const identity = { format, clusterId: clusterId as ClusterId, nodeId: nodeId as NodeId, node, driveId: driveId as DriveId, createdAt };
-  const { wraps } = fields;
-  if (format === driveFormat && wraps === undefined) return identity;
+  const { wraps, device } = fields;
+  if (device === undefined ? format >= deviceDriveFormat : !isDeviceName(device)) throw damaged("its device does not fit its format");
+  const areWraps = Array.isArray(wraps) && wraps.length > 0 && wraps.every(isWrap);
   // One flipped bit turns format 3 into 2, and such a drive must not pass for a plain one.
-  if (format === driveFormat || !Array.isArray(wraps) || wraps.length === 0 || !wraps.every(isWrap))
-    throw damaged("its keys do not fit its format");
-  return { ...identity, wraps };
+  if (format !== formatOf({ wraps, device }) || (wraps !== undefined && !areWraps)) throw damaged("its keys do not fit its format");
+  return { ...identity, ...(areWraps && { wraps }), ...(isDeviceName(device) && { device }) };
 }
 
 export function readIdentity(io: Io, directory: string): Promise<DriveIdentity> {

@@ -13,9 +13,10 @@
  * they must not be changed, given back or transferred before. Every failure is a CfsError that names path, offset and length.
  */
 import { assert } from "@cfs/core";
-import type { ContainerCipher, HeldFragment, SectorCipher } from "@cfs/native";
+import type { ContainerCipher, DeviceMaps, HeldFragment, SectorCipher } from "@cfs/native";
 
 import type { BufferPool } from "./buffer-pool.ts";
+import type { Devices } from "./devices.ts";
 
 /** Offsets, lengths and addresses on a direct file are multiples of this. */
 export const blockBytes = 4096;
@@ -33,12 +34,15 @@ export interface OpenOptions {
   readonly dataSync: boolean;
   /** Makes the file, with mode 0600, where it is missing. Its name is durable after syncDirectory(). */
   readonly create: boolean;
-  /** With create: EXISTS where the file is there already. */
+  /** With create: EXISTS where the file is there already. Without: BUSY for a device in use. */
   readonly exclusive: boolean;
   readonly readOnly: boolean;
   /** An SSD that keeps data of one lifetime together has less to copy when it erases. */
   readonly lifetime?: keyof typeof writeHints;
 }
+
+/** Returns the recall. With `maps`, the descriptor is that of a raw device. */
+export type Borrower = (fd: number, cipher?: SectorCipher, maps?: DeviceMaps) => () => Promise<void>;
 
 export interface IoFile {
   readonly path: string;
@@ -52,7 +56,7 @@ export interface IoFile {
    * what `borrow` has returned, and waits for it. Missing where a file has no descriptor.
    * What is read from it needs `cipher`, if there is one. For a folder, that means its containers.
    */
-  lend?(borrow: (fd: number, cipher?: SectorCipher) => () => Promise<void>): void;
+  lend?(borrow: Borrower): void;
 }
 
 export type IoKind = "io_uring" | "threads" | "memory";
@@ -63,6 +67,8 @@ export interface Io {
   readonly description: string;
   /** Aligned buffers that this Io moves without a copy. */
   readonly pool: BufferPool;
+  /** Missing where all drives are folders. */
+  readonly devices?: Devices | undefined;
 
   open(path: string, options: OpenOptions): Promise<IoFile>;
   /** Fills `target` from `offsetBytes`; resolves with the bytes read, fewer only at the end of the file. */
@@ -71,9 +77,16 @@ export interface Io {
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void>;
   /**
    * As `write`, but the drive thread that holds the fragments moves their bytes. Missing where a
-   * file has no descriptor. Only the filter that encrypts gives `encryption`.
+   * file has no descriptor. Only the filter that encrypts gives `encryption`. Only that for raw
+   * devices gives `pieces`: the offset and the length of each place in `file`, in turns.
    */
-  writeHeld?(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number, encryption?: ContainerCipher): Promise<void>;
+  writeHeld?(
+    file: IoFile,
+    fragments: readonly HeldFragment[],
+    offsetBytes: number,
+    encryption?: ContainerCipher,
+    pieces?: readonly number[],
+  ): Promise<void>;
   syncData(file: IoFile): Promise<void>;
   /** Reserves space; what was never written reads as zeros; extends the size. */
   allocate(file: IoFile, offsetBytes: number, lengthBytes: number): Promise<void>;

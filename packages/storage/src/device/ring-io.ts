@@ -164,11 +164,17 @@ export class RingIo implements Io {
     return this.#request("write", file, views, offsetBytes, lengthOf(views)) as Promise<unknown> as Promise<void>;
   }
 
-  async writeHeld(file: IoFile, fragments: readonly HeldFragment[], offsetBytes: number, encryption?: ContainerCipher): Promise<void> {
+  async writeHeld(
+    file: IoFile,
+    fragments: readonly HeldFragment[],
+    offsetBytes: number,
+    encryption?: ContainerCipher,
+    pieces?: readonly number[],
+  ): Promise<void> {
     const own = this.#own(file, "write");
     own.requestCount++;
     try {
-      const errno = await HeldFragment.write(fragments, own.fd, offsetBytes, encryption);
+      const errno = await HeldFragment.write(fragments, own.fd, offsetBytes, encryption, pieces);
       if (errno !== 0) throw failureOf({ operation: "write", file: own, offsetBytes, lengthBytes: lengthOf(fragments) }, errno);
     } finally {
       this.#leave(own);

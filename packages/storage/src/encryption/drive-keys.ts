@@ -10,7 +10,7 @@ import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { Rocks } from "@cfs/native";
 
-import { commitIdentity, encryptedDriveFormat, identityName, readIdentity, writePendingIdentity } from "../device/identity.ts";
+import { commitIdentity, formatOf, identityName, readIdentity, writePendingIdentity } from "../device/identity.ts";
 import type { DriveIdentity, KeyWrap } from "../device/identity.ts";
 import type { Io } from "../device/io.ts";
 import { fromNodeError } from "../device/node-error.ts";
@@ -93,7 +93,7 @@ export class DriveKeys {
   async withNewKey(identity: DriveIdentity): Promise<DriveIdentity> {
     if (this.#source === null) return identity;
     const wrap = new DriveCipher(this.#parts.random, identity.driveId).wrap(await this.#wrappingKey(this.#source));
-    return { ...identity, format: encryptedDriveFormat, wraps: [wrap] };
+    return withWraps(identity, [wrap]);
   }
 
   /** Of an encrypted drive. It changes nothing. */
@@ -179,9 +179,13 @@ export class DriveKeys {
     if (known?.drive.cipher.driveId !== identity.driveId) throw new CfsError("NO_DEVICE", `${path} is drive ${identity.driveId} now`);
     const old = keepsOld ? (identity.wraps ?? []).filter(({ keyId }) => keyId !== master.id) : [];
     const wraps = [...old, known.drive.cipher.wrap(master)];
-    await replaceIdentity(io, path, { ...identity, format: encryptedDriveFormat, wraps });
+    await replaceIdentity(io, path, withWraps(identity, wraps));
     known.wraps = wraps;
   }
+}
+
+function withWraps(identity: DriveIdentity, wraps: readonly KeyWrap[]): DriveIdentity {
+  return { ...identity, format: formatOf({ ...identity, wraps }), wraps };
 }
 
 async function replaceIdentity(io: Io, path: string, identity: DriveIdentity): Promise<void> {

@@ -12,7 +12,7 @@ import { pageMemory } from "@cfs/native";
 import { bufferBytesMax, BufferPool } from "../device/buffer-pool.ts";
 import { blockBytes, openPlain } from "../device/io.ts";
 import type { Io, IoFile, OpenOptions } from "../device/io.ts";
-import { containerName } from "../segment/container-files.ts";
+import { containerName, nullIfMissing } from "../segment/container-files.ts";
 import type { DriveCipher } from "./drive-cipher.ts";
 import { EncryptedFile, pieceBytes } from "./encrypted-file.ts";
 import { unconvertedName } from "./unconverted-files.ts";
@@ -108,7 +108,7 @@ export class EncryptedDrive {
       this.#mustBeInPlace();
       if (!this.#plain.has(number)) return this.#io.unlink(this.#pathOf(number));
       // An interrupted conversion has left a part of a copy.
-      await rm(this.#pathOf(number), { force: true });
+      await this.#io.unlink(this.#pathOf(number)).catch(nullIfMissing);
       await this.#io.unlink(this.#plainPathOf(number));
       await this.#forget(number);
     });

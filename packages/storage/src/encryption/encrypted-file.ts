@@ -9,7 +9,7 @@ import type { HeldFragment, SectorCipher } from "@cfs/native";
 
 import type { BufferPool } from "../device/buffer-pool.ts";
 import { lengthOf, writeHeld } from "../device/io.ts";
-import type { Io, IoFile, OpenOptions } from "../device/io.ts";
+import type { Borrower, Io, IoFile, OpenOptions } from "../device/io.ts";
 import { cutViews } from "../segment/stored-range.ts";
 
 export const pieceBytes: number = 1 << 20;
@@ -53,9 +53,9 @@ export class EncryptedFile implements IoFile {
     this.backing = backing;
   }
 
-  lend(borrow: Parameters<NonNullable<IoFile["lend"]>>[0]): void {
+  lend(borrow: Borrower): void {
     const { file, cipher } = this.backing;
-    if (this.#parts.mayLend?.() !== false) file.lend?.((fd) => borrow(fd, cipher));
+    if (this.#parts.mayLend?.() !== false) file.lend?.((fd, _plain, maps) => borrow(fd, cipher, maps));
   }
 
   /** A part of a sector at the end of the file cannot be decrypted, and does not count. */

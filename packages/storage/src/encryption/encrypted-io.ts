@@ -8,6 +8,7 @@ import { CfsError } from "@cfs/core";
 import type { HeldFragment } from "@cfs/native";
 
 import type { BufferPool } from "../device/buffer-pool.ts";
+import type { Devices } from "../device/devices.ts";
 import { writeHeld } from "../device/io.ts";
 import type { Io, IoFile, IoKind, OpenOptions } from "../device/io.ts";
 import { containerName } from "../segment/container-files.ts";
@@ -21,12 +22,14 @@ const folderEnd = "/segments/.";
 export class EncryptedIo implements Io {
   readonly kind: IoKind;
   readonly pool: BufferPool;
+  readonly devices: Devices | undefined;
   readonly #io: Io;
   readonly #driveAt: (path: string) => EncryptedDrive | undefined;
 
   constructor(io: Io, driveAt: (path: string) => EncryptedDrive | undefined) {
     this.kind = io.kind;
     this.pool = io.pool;
+    this.devices = io.devices;
     this.#io = io;
     this.#driveAt = driveAt;
   }

@@ -15,6 +15,8 @@ import { CfsError, formatBytes } from "@cfs/core";
 import type { Random } from "@cfs/core";
 
 import type { Io } from "../device/io.ts";
+import { containerName, nullIfMissing, sizesOf } from "../segment/container-files.ts";
+import { listContainers } from "../segment/container-numbers.ts";
 import type { DriveCipher } from "./drive-cipher.ts";
 
 export const unconvertedName = "unconverted";
@@ -25,7 +27,7 @@ const textPattern = /^(?:audit\.log|history\.log|notices\.json|secrets\.json|sto
 const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.log|notices\.json|secrets\.json)\.tmp)$/;
 /** Spare journal files, and what RocksDB writes past its Env. */
 const needlessPattern = /^journal\/(?!\d+\.log$)|^state\/kv-standby\/|\/(?:LOCK|LOG[^/]*)$/;
-const containerPattern = /^segments\/c(\d{8,15})\.cfs$/;
+const containerPattern = /^segments\/c\d{8,15}\.cfs$/;
 const stateMagic = "CFSSTAT1";
 /** A start measures so many plain containers. The others count with their average. */
 const measuredMax = 1024;
@@ -86,15 +88,16 @@ export async function convertMetadata({ io, random }: Parts, drive: string, ciph
   for (const name of folders) await io.makeDirectory(join(drive, name));
   await io.syncDirectory(drive);
   let measuredBytes = 0;
+  // Through the Io, because they can lie on a raw device.
+  for (const container of (await listContainers(io, `${aside}/segments`).catch(nullIfMissing)) ?? []) {
+    const path = `${aside}/segments/${containerName(container)}`;
+    const usedBytes = containers.size < measuredMax ? ((await sizesOf(io, path))?.allocatedBytes ?? 0) : null;
+    measuredBytes += usedBytes ?? 0;
+    containers.set(container, usedBytes ?? Math.ceil(measuredBytes / measuredMax));
+  }
   for (const source of await filesBelow(aside)) {
     const name = relative(aside, source);
-    const container = containerPattern.exec(name)?.[1];
-    if (container !== undefined) {
-      const usedBytes = containers.size < measuredMax ? (await lstat(source)).blocks * 512 : null;
-      measuredBytes += usedBytes ?? 0;
-      containers.set(Number(container), usedBytes ?? Math.ceil(measuredBytes / measuredMax));
-      continue;
-    }
+    if (containerPattern.test(name)) continue;
     if (!needlessPattern.test(name)) {
       const target = join(drive, name);
       await mkdir(dirname(target), { recursive: true, mode: 0o700 });

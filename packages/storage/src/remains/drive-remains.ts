@@ -5,14 +5,18 @@
  * gives zeros, so each reader must verify a checksum.
  */
 import { open, readdir, stat } from "node:fs/promises";
-import { RecentMap } from "@cfs/core";
+import { CfsError, RecentMap } from "@cfs/core";
 import type { SectorCipher } from "@cfs/native";
 import { blockBytes } from "../device/io.ts";
 import type { DriveIdentity } from "../device/identity.ts";
 import type { DriveCipher } from "../encryption/drive-cipher.ts";
 import type { DriveKeys } from "../encryption/drive-keys.ts";
 import { unconvertedName } from "../encryption/unconverted-files.ts";
+import { machineDevices } from "../raw/block-devices.ts";
+import { claimIn, findDevice } from "../raw/device-search.ts";
 import { containerName } from "../segment/container-files.ts";
+import { DeviceRemains } from "./device-remains.ts";
+import type { StoredBytes } from "./device-remains.ts";
 
 export interface RemainingFile {
   readonly sizeBytes: number;
@@ -27,6 +31,15 @@ interface ContainerFolder {
 
 const containersCached = 1_024;
 
+function decrypted(stored: StoredBytes, cipher: SectorCipher | undefined, number: number): RemainingFile {
+  const read = async (offsetBytes: number, lengthBytes: number): Promise<Buffer> => {
+    const bytes = await stored.read(offsetBytes, lengthBytes);
+    await cipher?.decrypt(bytes, number, offsetBytes);
+    return bytes;
+  };
+  return { sizeBytes: stored.sizeBytes, read };
+}
+
 export class DriveRemains {
   readonly path: string;
   /** Null if it is lost. Then the drive counts as plain. */
@@ -38,6 +51,8 @@ export class DriveRemains {
   failure: string | null = null;
   /** The first that has a container counts. A drive has too many to keep them all in memory. */
   readonly #folders: ContainerFolder[] = [];
+  /** If the drive has a raw device, that has the containers of all these folders. */
+  #device: DeviceRemains | null = null;
   readonly #containers = new RecentMap<number, Promise<RemainingFile | null>>(containersCached);
 
   private constructor(path: string, identity: DriveIdentity | null) {
@@ -51,9 +66,22 @@ export class DriveRemains {
     const cipher = identity?.wraps === undefined ? undefined : keys.unlock(path, identity);
     // While the draft of a conversion exists, nothing is encrypted yet (unconverted-files.ts).
     const draft = `${unconvertedName}.new`;
-    await drive.#find(path, (await drive.#namesIn(path)).includes(draft) ? undefined : cipher, earlier);
+    const names = await drive.#namesIn(path);
+    await drive.#find(path, names.includes(draft) ? undefined : cipher, earlier);
+    await drive.#findDevice(names);
     for (const name of [draft, unconvertedName]) await drive.#find(`${path}/${name}`, undefined);
     return drive;
+  }
+
+  async #findDevice(names: readonly string[]): Promise<void> {
+    const name = this.identity === null ? names.map(claimIn).find((claim) => claim !== null) : this.identity.device;
+    if (name === undefined) return;
+    try {
+      const { device, label } = await findDevice(machineDevices, name, this.path);
+      this.#device = await DeviceRemains.open(this.#bytesOf(device.path, device.sizeBytes), label);
+    } catch (reason) {
+      this.failure ??= CfsError.from(reason).text;
+    }
   }
 
   get journalBytes(): number {
@@ -67,14 +95,15 @@ export class DriveRemains {
 
   async #findContainer(number: number): Promise<RemainingFile | null> {
     for (const { path, cipher } of this.#folders) {
-      const file = await this.#file(`${path}/${containerName(number)}`, cipher, number);
+      const stored = await this.#device?.container(number, cipher !== undefined);
+      const file = stored ? decrypted(stored, cipher, number) : await this.#file(`${path}/${containerName(number)}`, cipher, number);
       if (file.sizeBytes > 0) return file;
     }
     return null;
   }
 
   async *allContainers(): AsyncGenerator<{ readonly container: number; readonly file: RemainingFile }, void, void> {
-    const numbers = new Set<number>();
+    const numbers = new Set(this.#folders.flatMap(({ cipher }) => this.#device?.list(cipher !== undefined) ?? []));
     for (const { path } of this.#folders)
       for (const name of await this.#namesIn(path)) if (/^c\d+\.cfs$/.test(name)) numbers.add(Number(name.slice(1, -4)));
     for (const container of numbers) {
@@ -106,6 +135,10 @@ export class DriveRemains {
 
   async #file(path: string, cipher: SectorCipher | undefined, number: number): Promise<RemainingFile> {
     const sizeBytes = (await stat(path).catch((reason: unknown) => this.#failed(reason)))?.size ?? 0;
+    return decrypted(this.#bytesOf(path, sizeBytes), cipher, number);
+  }
+
+  #bytesOf(path: string, sizeBytes: number): StoredBytes {
     const read = async (offsetBytes: number, lengthBytes: number): Promise<Buffer> => {
       const bytes = Buffer.alloc(lengthBytes);
       await using file = await open(path, "r").catch((reason: unknown) => this.#failed(reason));
@@ -116,7 +149,6 @@ export class DriveRemains {
         if (result === null && stepBytes > blockBytes) stepBytes = blockBytes;
         else at += result?.bytesRead || count;
       }
-      await cipher?.decrypt(bytes, number, offsetBytes);
       return bytes;
     };
     return { sizeBytes, read };

@@ -6,6 +6,7 @@ import { describe, expect, test } from "vitest";
 
 import { AbandonableIo, FaultyIo, MemoryIo, RingIo, seededRandom } from "@cfs/storage";
 import type { RingIoOptions } from "@cfs/storage";
+import { FileDevices } from "@cfs/storage/testing/devices";
 
 import { ioSuite } from "./io-suite.ts";
 import type { IoFixture } from "./io-suite.ts";
@@ -25,6 +26,22 @@ async function memory(): Promise<IoFixture> {
   return { io, directory: "/data", dispose: async () => {} };
 }
 
+/** These need names or single bytes, which no container does. They pass the filter. */
+const plainNames = new Set(["buffered", "short", "sub", "sub/a", "sub/b", "c", "d", "old", "new", "to", "no/file", "no/directory"]);
+
+/** The files of the suite are containers on a device with small areas. */
+async function onDevice({ io: below, directory: drive, dispose }: IoFixture): Promise<IoFixture> {
+  const [devices, directory, names] = [new FileDevices(below), `${drive}/segments`, new Array<string>()];
+  const io = devices.filter();
+  await io.makeDirectory(directory);
+  await io.devices.attach(drive, await devices.formatted(`${drive}/device`, 32, 512), false);
+  const pathOf = (name: string): string => {
+    if (!names.includes(name)) names.push(name);
+    return `${directory}/${plainNames.has(name) ? name : `c${String(names.indexOf(name) + 1).padStart(8, "0")}.cfs`}`;
+  };
+  return { io, directory, pathOf, dispose };
+}
+
 const probe = await RingIo.open({ poolBytes: 4 << 20 });
 await probe.shutDown();
 
@@ -37,6 +54,8 @@ if (probe.kind === "io_uring") {
 }
 ioSuite("RingIo on threads", () => ring({ engine: "threads", slots: 16 }));
 ioSuite("MemoryIo", memory);
+ioSuite("DeviceIo in memory", async () => onDevice(await memory()));
+ioSuite("DeviceIo on a ring", async () => onDevice(await ring({})));
 ioSuite("FaultyIo without rules", async () => {
   const fixture = await memory();
   return { ...fixture, io: new FaultyIo({ io: fixture.io }) };

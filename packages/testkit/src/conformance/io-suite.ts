@@ -13,6 +13,8 @@ export interface IoFixture {
   readonly io: Io;
   /** An empty directory that exists. */
   readonly directory: string;
+  /** Where a file of a test lies. Default: in `directory`, with that name. */
+  readonly pathOf?: (name: string) => string;
   /** Runs after `io.shutDown()`. */
   dispose(): Promise<void>;
 }
@@ -36,7 +38,7 @@ export function ioSuite(name: string, open: () => Promise<IoFixture>): void {
       get fixture() {
         return fixture;
       },
-      path: (file) => `${fixture.directory}/${file}`,
+      path: (file) => fixture.pathOf?.(file) ?? `${fixture.directory}/${file}`,
       filled: (sizeBytes, byte) => {
         const buffer = fixture.io.pool.take(sizeBytes).fill(byte);
         taken.push(buffer);
@@ -323,15 +325,16 @@ function failureTests(context: Context): void {
     await expect(io.makeDirectory(path("no/directory"))).rejects.toMatchObject({ code: "NOT_FOUND" });
     await io.close(await io.open(path("there"), { ...create, exclusive: true }));
     await expect(io.open(path("there"), { ...create, exclusive: true })).rejects.toMatchObject({ code: "EXISTS" });
-    await expect(io.makeDirectory(path("there"))).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
-    await expect(io.list(path("there"))).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
+    await io.close(await io.open(path("c"), create));
+    await expect(io.makeDirectory(path("c"))).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
+    await expect(io.list(path("c"))).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
   });
 
   test("a file that is open for reading only refuses changes, naming path and offset", async () => {
     const { io } = context.fixture;
     await io.close(await io.open(path("read-only"), create));
     const file = await io.open(path("read-only"), { ...openPlain, direct: true, readOnly: true });
-    const expected = { code: "BAD_HANDLE", message: expect.stringMatching(/read-only at 8192, 4096 bytes/) as string };
+    const expected = { code: "BAD_HANDLE", message: expect.stringContaining(`${file.path} at 8192, 4096 bytes`) as string };
     await expect(io.write(file, [filled(4096, 1)], 8192)).rejects.toMatchObject(expected);
     await expect(io.allocate(file, 8192, 4096)).rejects.toMatchObject(expected);
     await expect(io.punch(file, 8192, 4096)).rejects.toMatchObject(expected);

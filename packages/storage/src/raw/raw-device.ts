@@ -1,0 +1,171 @@
+/**
+ * The raw device of one drive, while this process has it (docs/internals/raw-devices.md).
+ *
+ * Invariants: nothing is written before the labels have shown whose it is, and no other program's
+ * signature is on it. The kernel keeps our exclusive claim until the last request has ended, also
+ * after a kill. So a late write never meets the next one who opens the device.
+ */
+import { CfsError, pause } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { crc32c, DeviceMaps } from "@cfs/native";
+import type { DeviceFacts } from "../device/devices.ts";
+import type { DeviceName } from "../device/identity.ts";
+import { blockBytes } from "../device/io.ts";
+import type { Io, IoFile } from "../device/io.ts";
+import type { BlockDevice, BlockDevices } from "./block-devices.ts";
+import { DeviceContainers } from "./device-containers.ts";
+import type { Container } from "./device-containers.ts";
+import { findDevice, labelBlocksOf } from "./device-search.ts";
+import { DeviceSpace } from "./device-space.ts";
+import { decodeLabel, encodeLabel, Layout } from "./label-format.ts";
+import type { Label } from "./label-format.ts";
+import { Medium } from "./medium.ts";
+import { claim } from "./new-device.ts";
+
+export interface RawDeviceParts {
+  readonly io: Io;
+  readonly host: BlockDevices;
+  readonly clock: Pick<Clock, "after">;
+  readonly logger: Pick<Logger, "warn" | "error">;
+}
+
+/** The kernel ends the requests of a killed server in the background. */
+const [claimPauseMs, claimTries] = [100, 50];
+/** What the drive threads may know of the places of containers: 4 MiB for each TB. */
+const [mapBytesMin, deviceBytesPerMapByte] = [4 << 20, 250_000];
+
+export class RawDevice {
+  readonly medium: Medium;
+  readonly space: DeviceSpace;
+  readonly containers: DeviceContainers;
+  /** Of the containers that the folder `segments` shows. */
+  readonly isEncrypted: boolean;
+  readonly #parts: RawDeviceParts;
+  readonly #device: BlockDevice;
+  readonly #label: Label;
+  readonly #layout: Layout;
+  /** Null until drive threads read. */
+  #maps: DeviceMaps | null = null;
+  #fd: number | null = null;
+
+  private constructor(parts: RawDeviceParts, file: IoFile, device: BlockDevice, label: Label, isEncrypted: boolean) {
+    const [medium, layout] = [new Medium(parts.io, file), new Layout(label, crc32c)];
+    this.#parts = parts;
+    this.#device = device;
+    this.#label = label;
+    this.#layout = layout;
+    this.isEncrypted = isEncrypted;
+    this.medium = medium;
+    this.space = new DeviceSpace(medium, layout, parts.logger);
+    const onExtents = (key: number, extents: readonly number[]): void => {
+      if (key % 2 === Number(isEncrypted)) this.#maps?.set(Math.floor(key / 2), extents);
+    };
+    this.containers = new DeviceContainers({ medium, layout, space: this.space, onExtents });
+    // Each loan to the threads ends with its folder, and that is closed before the device.
+    file.lend?.((fd) => {
+      this.#fd = fd;
+      return () => Promise.resolve();
+    });
+  }
+
+  /** Each failure is NO_DEVICE or an error of the device, so a degraded start can pass it. */
+  static async open(parts: RawDeviceParts, folder: string, name: DeviceName, isEncrypted: boolean): Promise<RawDevice> {
+    const { device, label } = await findDevice(parts.host, name, folder);
+    const refused = (why: string): CfsError => new CfsError("NO_DEVICE", `${device.path}, the device of ${folder}, cannot be used: ${why}`);
+    if (device.flaw !== null) throw refused(device.flaw);
+    if (device.sizeBytes < label.blockCount * blockBytes) throw refused("it has become smaller");
+    const file = await claimPatiently(parts, device).catch((reason: unknown) => {
+      throw CfsError.from(reason).code === "BUSY" ? refused(CfsError.from(reason).text) : reason;
+    });
+    try {
+      // Many programs overwrite only one end, or neither label.
+      const signatures = await parts.host.signaturesOn(device);
+      if (signatures.length > 0) throw refused(`another program has put ${signatures.join(", and ")} on it`);
+      const raw = new RawDevice(parts, file, device, label, isEncrypted);
+      await raw.#restoreLabels();
+      await raw.medium.probe();
+      await raw.space.tables.open();
+      return raw;
+    } catch (reason) {
+      await parts.io.close(file);
+      throw reason;
+    }
+  }
+
+  /** The labels that are damaged. It throws if the device is not ours any more. */
+  async #damagedLabels(): Promise<number[]> {
+    const { path } = this.#device;
+    const blocks = labelBlocksOf(this.#label.blockCount * blockBytes);
+    const results = await Promise.allSettled(
+      blocks.map((block) => this.medium.read(block, 1, (bytes) => decodeLabel(bytes, path, crc32c))),
+    );
+    const ids = results.map((result) => (result.status === "fulfilled" ? result.value?.deviceId : undefined));
+    const whole = ids.filter((id) => id !== undefined);
+    for (const result of results) if (result.status === "rejected" && whole.length === 0) throw result.reason;
+    if (whole.length === 0 || whole.some((id) => id !== this.#label.deviceId))
+      throw new CfsError("NO_DEVICE", `${path} no longer has the labels of this drive`);
+    return blocks.filter((_, at) => ids[at] === undefined);
+  }
+
+  async #restoreLabels(): Promise<void> {
+    for (const block of await this.#damagedLabels()) {
+      this.#parts.logger.warn("a label of a device is damaged; the server writes it again", { device: this.#device.path, block });
+      await this.medium.write(block, encodeLabel(this.#label, crc32c));
+    }
+  }
+
+  /**
+   * Throws if the device has failed. A damaged label counts, because it can be another owner's
+   * work.
+   */
+  async probe(): Promise<void> {
+    if ((await this.#damagedLabels()).length > 0)
+      throw new CfsError("CORRUPT", `a label of ${this.#device.path} was overwritten, or cannot be read`);
+    await this.medium.probe();
+  }
+
+  get facts(): DeviceFacts {
+    const { areaCount, areaBlocks } = this.#layout;
+    const { path, number } = this.#device;
+    return {
+      path,
+      number,
+      totalBytes: areaCount * areaBlocks * blockBytes,
+      freeBytes: this.space.freeBlocks * blockBytes,
+      lostBytes: this.space.lostAreas.size * areaBlocks * blockBytes,
+      canZero: this.medium.canZero,
+      passthroughProblem: "this release does not use it",
+      streamsProblem: "this release does not use them",
+    };
+  }
+
+  /** What drive threads need to read. Null where the device has no descriptor. */
+  forThreads(): { readonly fd: number; readonly maps: DeviceMaps } | null {
+    if (this.#fd === null) return null;
+    this.#maps ??= new DeviceMaps(Math.max(mapBytesMin, Math.floor(this.#device.sizeBytes / deviceBytesPerMapByte)));
+    return { fd: this.#fd, maps: this.#maps };
+  }
+
+  /** The event loop reads a container, perhaps because the threads do not know its places. */
+  showToThreads({ key, extents }: Container): void {
+    const container = Math.floor(key / 2);
+    if (key >= 0 && key % 2 === Number(this.isEncrypted) && this.#maps?.has(container) === false) this.#maps.set(container, extents);
+  }
+
+  /** All its files are closed. */
+  async close(): Promise<void> {
+    await this.space.released();
+    await this.#parts.io.close(this.medium.file);
+  }
+}
+
+async function claimPatiently({ io, clock }: RawDeviceParts, device: BlockDevice): Promise<IoFile> {
+  for (let left = device.users.length === 0 ? claimTries : 0; ; left--) {
+    try {
+      return await claim(io, device);
+    } catch (reason) {
+      if (CfsError.from(reason).code !== "BUSY" || left === 0) throw reason;
+      await pause(clock, claimPauseMs);
+    }
+  }
+}
