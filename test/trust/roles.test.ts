@@ -147,6 +147,8 @@ describe.skipIf(whyNot !== null)("the roles of a cluster", () => {
     await operator.call("cacheSet", { path: "/canary-cache", ttlMs: 2 * dayMs });
     for (const [name, request] of [
       ["driveRemove", { force: true }],
+      ["driveAdd", { device: { path: "/nowhere", wipe: false } }],
+      ["driveReplace", { device: { path: "/nowhere", wipe: false } }],
       ["maintenanceStart", { force: true }],
       ["fsck", { repair: true }],
       ["snapshotRestoreSettings", { name: "whole" }],

@@ -21,6 +21,13 @@ import type { Mount } from "./sysfs.ts";
 export interface DrivePlace {
   readonly driveId: string;
   readonly path: string;
+  /** The raw device that has its data. The number is MAJOR:MINOR. */
+  readonly device?: { readonly facts: { readonly number: string } } | null;
+}
+
+/** The folder of a drive with a raw device may lie on the system's disk, so the device counts. */
+export async function mountOfDrive({ path, device }: Omit<DrivePlace, "driveId">, root: string): Promise<Mount | null> {
+  return device ? { device: device.facts.number, type: "", source: "" } : mountOf(path, root);
 }
 
 /** Has the record over a restart. */
@@ -37,7 +44,7 @@ export interface DiskWatchParts {
   /** The drives that are in service now. One that returns is a new object. */
   readonly open: () => readonly DrivePlace[];
   /** Also those that are out of service. */
-  readonly members: () => readonly DrivePlace[];
+  readonly members: () => readonly Omit<DrivePlace, "device">[];
   /** It may read the drive, and is called only when that has entered service. Never rejects. */
   readonly isInPlace: (drive: DrivePlace) => Promise<boolean>;
   readonly keeper: DiskKeeper;
@@ -81,7 +88,7 @@ export class DiskWatch {
 
   async #trace(drive: DrivePlace): Promise<void> {
     this.#mounts.set(drive, "tracing");
-    const mount = await mountOf(drive.path, this.#parts.root);
+    const mount = await mountOfDrive(drive, this.#parts.root);
     if (await this.#parts.isInPlace(drive)) this.#mounts.set(drive, mount);
     else this.#mounts.delete(drive);
   }

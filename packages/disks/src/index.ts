@@ -1,7 +1,7 @@
 /** The disks of a machine, for servers, pools and commands. It loads no native code. */
 export { collectHealth, findSmartctl, noteCollectorOff } from "./collector.ts";
 export { decodeNodeDisks, encodeNodeDisks, withoutFigures } from "./disk-records.ts";
-export { DiskWatch } from "./disk-watch.ts";
+export { DiskWatch, mountOfDrive } from "./disk-watch.ts";
 export type { DiskWatchParts, DrivePlace } from "./disk-watch.ts";
 export { keptMs } from "./last-known.ts";
 export { readReadings, withReading } from "./readings.ts";

@@ -98,6 +98,7 @@ export {
   rulesWithTraces,
   rulesWithWasteLists,
   rulesWithDerivedKeys,
+  rulesWithDevices,
   rulesWithOrigins,
   rulesWithRestoreJobs,
   rulesWithShrink,

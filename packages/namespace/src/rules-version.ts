@@ -143,6 +143,11 @@ export const rulesWithJoinedReaps: number = 12;
 export const rulesWithGroups: number = 12;
 /** The first version in which a directory can show a bucket. */
 export const rulesWithOrigins: number = 12;
+/**
+ * The first version in which all servers know raw devices, and none can go back to one that does
+ * not.
+ */
+export const rulesWithDevices: number = 12;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -4,9 +4,10 @@
  */
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
-import { mustBeOutsideCfs, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { mustBeOutsideCfs, silentLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import { directoryError, mustBeFit, mustBePrivate } from "@cfs/drives";
-import { checkNew, readIdentity, RingIo } from "@cfs/storage";
+import { checkNew, DeviceIo, readIdentity, RingIo } from "@cfs/storage";
+import type { DeviceWish, DriveIdentity } from "@cfs/storage";
 import type { BucketAddress } from "@cfs/tier";
 
 export async function diskAccess(): Promise<Pick<RingIo, "kind" | "description">> {
@@ -14,8 +15,8 @@ export async function diskAccess(): Promise<Pick<RingIo, "kind" | "description">
   return { kind: io.kind, description: io.description };
 }
 
-/** Throws why a server of a cluster would refuse the directory. */
-export async function checkDrive(path: string): Promise<"empty" | "drive"> {
+/** Throws why a server of a cluster would refuse the directory. Null if it is empty. */
+export async function checkDrive(path: string): Promise<DriveIdentity | null> {
   mustBeOutsideCfs([path]);
   await readdir(path).catch((reason: unknown) => {
     throw directoryError(path, reason);
@@ -23,9 +24,16 @@ export async function checkDrive(path: string): Promise<"empty" | "drive"> {
   await mustBePrivate([path]);
   await mustBeFit([path]);
   await using io = await RingIo.open();
-  const isDrive = existsSync(`${path}/identity.json`);
-  await (isDrive ? readIdentity(io, path) : checkNew(io, path));
-  return isDrive ? "drive" : "empty";
+  return await (existsSync(`${path}/identity.json`) ? readIdentity(io, path) : checkNew(io, path).then(() => null));
+}
+
+/**
+ * Throws why a server would refuse the device for the new drive in this directory. Returns
+ * MAJOR:MINOR.
+ */
+export async function checkDevice(folder: string, wish: DeviceWish): Promise<string> {
+  await using io = new DeviceIo({ io: await RingIo.open(), clock: systemClock(), logger: silentLogger });
+  return await io.devices.check(folder, wish);
 }
 
 /** Throws unless the bucket answers to the credentials of this process. */

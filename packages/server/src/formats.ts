@@ -5,7 +5,16 @@ import { noticesFormat } from "@cfs/notices";
 import { configurationFormatVersion, messageFormatVersion, peerBatchVersion } from "@cfs/replication";
 import { fabricVersion } from "@cfs/rpc";
 import { keptChangesFormat, sessionVersion } from "@cfs/session";
-import { chunkTableFormat, driveFormat, encryptedDriveFormat, fragmentFormat, journalFormat, stateFormat } from "@cfs/storage";
+import {
+  chunkTableFormat,
+  deviceDriveFormat,
+  driveFormat,
+  encryptedDriveFormat,
+  fragmentFormat,
+  journalFormat,
+  rawDeviceFormat,
+  stateFormat,
+} from "@cfs/storage";
 import { historyVersion } from "./insight/history-format.ts";
 
 export async function serverFormats(): Promise<Record<string, number>> {
@@ -17,6 +26,8 @@ export async function serverFormats(): Promise<Record<string, number>> {
     keptChanges: keptChangesFormat,
     drive: driveFormat,
     encryptedDrive: encryptedDriveFormat,
+    deviceDrive: deviceDriveFormat,
+    rawDevice: rawDeviceFormat,
     journal: journalFormat,
     state: stateFormat,
     fragment: fragmentFormat,

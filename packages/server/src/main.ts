@@ -25,7 +25,8 @@ import { shardCountMax } from "@cfs/namespace";
 import { fileTime, setWindowBudget, trimMemory } from "@cfs/native";
 import { RpcServer, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
-import { AbandonableIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
+import { AbandonableIo, DeviceIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
+import type { DeviceWish } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
 import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
@@ -74,6 +75,8 @@ export interface ServerOptions
     > {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
+  /** The raw devices of new drives, by their directories. */
+  readonly devices?: ReadonlyMap<string, DeviceWish>;
   readonly listen: Address;
   /** Where the dashboard, /metrics and /healthz are served; null for nowhere. */
   readonly http: Address | null;
@@ -210,10 +213,10 @@ async function openIo(
   { budget, clock, machineClock, random, logger }: Pick<NodeParts, "budget" | "clock" | "machineClock" | "random" | "logger">,
   options: ServerOptions,
 ): Promise<Pick<NodeParts, "io" | "keys">> {
-  const ring = await RingIo.open({ poolBytes: budget.poolBytes, ...ioThreads });
+  const below = new DeviceIo({ io: await RingIo.open({ poolBytes: budget.poolBytes, ...ioThreads }), clock: machineClock, logger });
   // Requests to a drive that hangs are given up with the process.
-  atStop("requests to the drives", () => waitAtMost(machineClock, ioCloseWaitMs, ring.shutDown()));
-  const keys = await openDriveKeys({ io: ring, clock, random, logger }, options);
+  atStop("requests to the drives", () => waitAtMost(machineClock, ioCloseWaitMs, below.shutDown()));
+  const keys = await openDriveKeys({ io: below, clock, random, logger }, options);
   const io = new AbandonableIo(keys.io);
   logger.info("disk access", { by: io.description, isEncrypted: keys.isOn });
   return { io, keys };

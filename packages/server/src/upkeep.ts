@@ -81,7 +81,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     rebuilder,
     handlers: {
       report: (request) => ownReport.answer(request),
-      openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      openDrive: async ({ path, device }) => ({ drive: await driveSet.add(path, device ?? undefined) }),
       switchLight: (request) => disks.light(request),
       verify: (request, { signal }) => verifier.verify(request, signal),
       rotateKey: () => encryption.rotate(),

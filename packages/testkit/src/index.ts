@@ -15,6 +15,7 @@ export { Kdc, whyNoKdc } from "./cluster/kdc.ts";
 export { MovableClock } from "./cluster/movable-clock.ts";
 export { TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
+export { TestDevice } from "./cluster/test-device.ts";
 export { mountSeekingDisk } from "./cluster/seeking-disk.ts";
 export { freePort } from "./cluster/free-port.ts";
 export { programArguments, run, scriptArguments, sourceArguments, tail } from "./cluster/program.ts";

@@ -1,6 +1,6 @@
 /** The table of all admin calls. It defines those about servers and drives itself. */
 import { counted, formatBytes, formatCount, formatDuration } from "@cfs/core";
-import type { FsckProgress, ScrubProgress } from "../generated/messages.ts";
+import type { DeviceWish, FsckProgress, ScrubProgress } from "../generated/messages.ts";
 import { hasNoNames, quickMs, reading } from "./definition.ts";
 import type { AdminCalls, Findings } from "./definition.ts";
 import { clientCalls } from "./client-calls.ts";
@@ -19,6 +19,7 @@ import { hidden, withoutPath } from "./hidden-names.ts";
 import { viewedEvent, viewedStatus, viewedVerdict } from "./viewed-health.ts";
 
 const forced = (force: boolean): string => (force ? ", by force" : "");
+const onDevice = (device?: DeviceWish | null): string => (device ? ` with the device ${device.path}${device.wipe ? ", wiped" : ""}` : "");
 
 function scrubFindings(last: ScrubProgress): Findings {
   const {
@@ -109,11 +110,12 @@ export const adminCalls: AdminCalls = {
   driveList: { role: "enrolled", viewed: hasNoNames, isInDashboard: true, ...reading, timeoutMs: quickMs },
   driveAdd: {
     role: "operator",
+    needsAdmin: ({ device }) => Boolean(device) && "give a drive a raw device",
     isInDashboard: true,
     worksWhileDark: true,
     isJob: true,
     audit: "add drive",
-    event: ({ path, node }) => `added the drive ${path}${node === 0 ? "" : ` to server ${node}`}`,
+    event: ({ path, node, device }) => `added the drive ${path}${onDevice(device)}${node === 0 ? "" : ` to server ${node}`}`,
   },
   driveRemove: {
     role: "operator",
@@ -133,10 +135,11 @@ export const adminCalls: AdminCalls = {
   },
   driveReplace: {
     role: "operator",
+    needsAdmin: ({ device }) => Boolean(device) && "give a drive a raw device",
     isInDashboard: true,
     isJob: true,
     audit: "replace drive",
-    event: ({ oldDriveId, newPath }) => `begun to replace the drive ${oldDriveId} by ${newPath}`,
+    event: ({ oldDriveId, newPath, device }) => `begun to replace the drive ${oldDriveId} by ${newPath}${onDevice(device)}`,
   },
   encryptionStatus: { role: "viewer", viewed: hasNoNames, ...reading, isInDashboard: true },
   encryptionRotate: {

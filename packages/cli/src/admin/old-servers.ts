@@ -12,6 +12,15 @@ export function nodesWithReleases({ nodes, version }: Pick<NodeListReply, "nodes
   return nodes.map((node) => (node.isSelf && node.version === "" ? { ...node, version: version || silentVersion } : node));
 }
 
+/**
+ * For a field of a request, which a server before `release` would ignore. `feature` is a plural.
+ */
+export function mustBeUpgraded(list: Pick<NodeListReply, "nodes" | "version">, release: string, feature: string): void {
+  // A preview of the release has the field.
+  if (nodesWithReleases(list).some(({ version }) => version !== "" && compareReleases(version.replace(/[-+].*/, ""), release) < 0))
+    throw new CfsError("NOT_SUPPORTED", `${feature} need cfs ${release} on all servers`);
+}
+
 /** A server refuses a method that it does not know. If only a grant is missing, it says that. */
 function withReleaseHint(reason: unknown): unknown {
   if (reason instanceof CfsError && /unknown grant in (viewer|operator|tenant-admin:\S+); there are admin, root and ids/.test(reason.text))

@@ -86,6 +86,11 @@ export function driveWord(state: DriveState): string {
   return wordByState[state];
 }
 
+/** The directory of a drive, and its raw device. */
+export function placeText({ path, device }: Pick<Drive, "path" | "device">): string {
+  return shownText(device ? `${path} with ${device.path}` : path);
+}
+
 export function printDrives(drives: readonly Drive[], ui: Ui): void {
   const columns = [
     right("node"),
@@ -112,7 +117,7 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
       // A drive that is not there cannot be measured, which is not the same as empty.
       ...(drive.capacityBytes === 0 ? ["?", "?"] : [formatBytes(drive.usedBytes), formatBytes(drive.capacityBytes)]),
       formatCount(drive.readErrors + drive.writeErrors + drive.checksumErrors),
-      shownText(drive.path),
+      placeText(drive),
       shownText(drive.reason),
     ]),
   );

@@ -4,15 +4,17 @@
  */
 import { resolve } from "node:path";
 import { usedText } from "@cfs/api";
-import type { Drive, StatusReply } from "@cfs/api";
+import type { DeviceWish, Drive, StatusReply } from "@cfs/api";
 import { isFailing } from "@cfs/api/disk-texts";
 import { CfsError, parseDriveClass, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, type ServerFlags, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { printDisksOfDrives } from "../admin/disk-tables.ts";
+import { mustBeUpgraded } from "../admin/old-servers.ts";
 import { runJob } from "../admin/run-job.ts";
 import { insistOnRepeatable } from "../admin/insist.ts";
-import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
+import { detailsOf, driveWord, placeText, printDrives, shortId } from "../admin/server-status.ts";
+import { mustHaveDevice, type WipeFlags, wipingIfAllowed, withDeviceFlag } from "../input/device-flags.ts";
 import { parseDrive } from "../input/drive-word.ts";
 import { flag, numberBetween, parsePath } from "../input/parse.ts";
 import { classesNear } from "../input/plan-values.ts";
@@ -62,7 +64,26 @@ async function follow({ server }: ServerFlags, { label, driveId }: Follow, ui: U
   return (await followWork(server, { label, isDone: ({ repair }) => repair.moves.every((move) => move.driveId !== driveId) }, ui)).isDone;
 }
 
-interface AddFlags extends ServerFlags {
+interface DeviceFlags extends WipeFlags {
+  readonly device?: string;
+}
+
+/** Makes the call that opens a drive, with the device that the flags name. */
+async function withWish<Reply>(
+  admin: AdminClient,
+  flags: DeviceFlags,
+  ui: Ui,
+  call: (more: { device?: DeviceWish }) => Promise<Reply>,
+): Promise<Reply> {
+  const { device: path } = flags;
+  mustHaveDevice(flags, path !== undefined);
+  if (path === undefined) return call({});
+  // An earlier release would ignore the device, and make a drive of the directory alone.
+  mustBeUpgraded(await admin.nodeList(), "0.5.0", "raw devices");
+  return wipingIfAllowed(flags, ui, (wipe) => call({ device: { path, wipe } }));
+}
+
+interface AddFlags extends ServerFlags, DeviceFlags {
   readonly node?: number;
 }
 
@@ -70,12 +91,14 @@ interface RemoveFlags extends WaitFlags {
   readonly force?: true;
 }
 
-export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, ui: Ui): Promise<void> {
-  const drive = driveIn(await runJob(server, ui, (admin) => admin.driveAdd({ node, path: resolve(path) })), "drive add");
+export async function runDriveAdd(path: string, { server, node = 0, ...flags }: AddFlags, ui: Ui): Promise<void> {
+  const request = { node, path: resolve(path) };
+  const reply = await runJob(server, ui, (admin) => withWish(admin, flags, ui, (more) => admin.driveAdd({ ...request, ...more })));
+  const drive = driveIn(reply, "drive add");
   const status = await runJob(server, ui, (admin) => admin.status());
   const conflict = status.verdict?.reasons.find(({ code }) => code === "safety-or-space" || code === "space-unmatched") ?? null;
   ui.result({ drive, availableBytes: status.availableBytes, conflict }, () => {
-    ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is ${driveWord(drive.state)}; new data goes there from now on`);
+    ui.print(`drive ${shortId(drive.driveId)} (${placeText(drive)}) is ${driveWord(drive.state)}; new data goes there from now on`);
     ui.print(`file data: ${usedText(status)}`);
     if (conflict !== null) ui.print(`${conflict.text}; ${conflict.advice}`);
   });
@@ -107,13 +130,13 @@ export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): 
   });
 }
 
-export async function runDriveReplace(name: string, newPath: string, flags: WaitFlags, ui: Ui): Promise<boolean> {
+export async function runDriveReplace(name: string, newPath: string, flags: WaitFlags & DeviceFlags, ui: Ui): Promise<boolean> {
   let first: StatusReply | undefined;
   return runJob(flags.server, ui, async (admin, server) => {
     const before = (first ??= await admin.status());
     const movesBefore = new Set(detailsOf(before).repair.moves.map(({ driveId }) => driveId));
     const request = { oldDriveId: name, newPath: resolve(newPath), ...wholeIdOf(before.drives, name) };
-    const drive = driveIn(await admin.driveReplace(request), "drive replace");
+    const drive = driveIn(await withWish(admin, flags, ui, (more) => admin.driveReplace({ ...request, ...more })), "drive replace");
     const { moves } = detailsOf(await insistOnRepeatable(() => admin.status())).repair;
     // None where the drive itself came back, or where everything was moved in the meantime.
     const begun = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));
@@ -175,14 +198,16 @@ function listCommand(ui: Ui, ended: Ended): Command {
 }
 
 function addCommand(ui: Ui): Command {
-  return newCommand({
+  const command = newCommand({
     name: "add",
     description: "use an empty directory of the server as a new drive",
     examples: [
       ["cfs admin drive add /srv/d7", "the server remembers the drive, also after a restart"],
       ["cfs admin drive add --node 3 /srv/d7", "a directory of server 3, from any machine"],
+      ["cfs admin drive add /srv/d8 --device /dev/nvme1n1", "file data goes to this raw device"],
     ],
-  })
+  });
+  return withDeviceFlag(command)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .option("--node <number>", "the server that has the directory; a cluster of several needs it", flag(numberBetween(1, 1_000_000)))
     .action(async (dir: string, flags: AddFlags) => runDriveAdd(dir, flags, ui));
@@ -224,15 +249,19 @@ function removeCommand(ui: Ui, ended: Ended): Command {
 }
 
 function replaceCommand(ui: Ui, ended: Ended): Command {
-  return newCommand({
+  const command = newCommand({
     name: "replace",
     description: "replace a drive by an empty directory, and move or rebuild its data there",
-    examples: [["cfs admin drive replace 3f2a91bc /srv/new", "shows the progress and waits until all data is redundant"]],
-  })
+    examples: [
+      ["cfs admin drive replace 3f2a91bc /srv/new", "shows the progress and waits until all data is redundant"],
+      ["cfs admin drive replace 3f2a91bc /srv/new --device /dev/nvme1n1", "the new drive stores file data on this raw device"],
+    ],
+  });
+  return withDeviceFlag(command)
     .argument("<drive>", driveArgument, parseDrive)
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .option("--no-wait", "return at once; the server continues")
-    .action((drive: string, dir: string, flags: WaitFlags) => exitByHealth(ended, runDriveReplace(drive, dir, flags, ui)));
+    .action((drive: string, dir: string, flags: WaitFlags & DeviceFlags) => exitByHealth(ended, runDriveReplace(drive, dir, flags, ui)));
 }
 
 export function adminDriveCommand(ui: Ui, ended: Ended): Command {

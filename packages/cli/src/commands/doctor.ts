@@ -5,14 +5,15 @@
 import { type Command, Option } from "commander";
 import type { DoctorFlags } from "../doctor/examine.ts";
 import { printFindings } from "../doctor/finding.ts";
+import { parseDevice } from "../input/device-flags.ts";
 import { flag, parsePath, parseServers, repeatedFlag } from "../input/parse.ts";
 import { parseClusterListen } from "../input/server-values.ts";
+import { parseDirectory } from "../input/server-flags.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { serverConfigPath } from "../setup/config-files.ts";
 import { parseBucket, parseEndpoint } from "../tier/tier-key.ts";
 import { exitByHealth, newCommand } from "./command.ts";
-import { parseDirectory } from "./server.ts";
 
 /** False if there is a problem. */
 async function runDoctor(flags: DoctorFlags, ui: Ui): Promise<boolean> {
@@ -40,6 +41,7 @@ export function doctorCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .option("--data <dir>", "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
+    .option("--device <path>", "the raw device that a new drive is to get; give one for each --data", repeatedFlag(parseDevice))
     .option("--listen <address>", "where the server of these drives is to listen (default: 0.0.0.0:9400)", flag(parseClusterListen))
     .option("--config <file>", `the configuration of the server (default: ${serverConfigPath})`, flag(parsePath))
     .addOption(server.argParser(flag(parseServers)).env("CFS_SERVER"))

@@ -6,11 +6,12 @@ import { isGrant } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import { type Address, flag, listenAt, parseDuration, parsePath, repeatedFlag, UsageError, within } from "../input/parse.ts";
 import { parseGrace } from "../input/server-values.ts";
+import { withServerFlags, withShards } from "../input/server-flags.ts";
 import type { AccountRule, Pod } from "../kubernetes/pod.ts";
 import type { Ui } from "../output/output.ts";
 import { localAddress } from "../setup/config-files.ts";
 import { newCommand } from "./command.ts";
-import { serverOptions, type ServerStartFlags, withServerFlags, withShards } from "./server.ts";
+import { serverOptions, type ServerStartFlags } from "./server.ts";
 
 interface PodFlags extends ServerStartFlags {
   readonly statefulSet: string;

@@ -6,6 +6,9 @@ import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import { driveWords } from "../input/drive-key-flags.ts";
 import { flag, formatAddress, parseDuration, parseSince, UsageError } from "../input/parse.ts";
+import { devicesOption, wipeOption } from "../input/device-flags.ts";
+import { withServerFlags } from "../input/server-flags.ts";
+import { confirmDevices } from "../server/new-devices.ts";
 import type { Ui } from "../output/output.ts";
 import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -13,7 +16,7 @@ import { keysForRestore, parseBucket, withBucketFlags } from "../tier/tier-key.t
 import { newCommand } from "./command.ts";
 import { runForceQuorum, withQuorumFlags } from "./repair-quorum.ts";
 import type { QuorumFlags } from "./repair-quorum.ts";
-import { runServerStart, serverOptions, sizeThreadPool, withServerFlags } from "./server.ts";
+import { runServerStart, serverOptions, sizeThreadPool } from "./server.ts";
 
 interface RepairFlags extends QuorumFlags {
   readonly fromS3?: string;
@@ -79,6 +82,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
   const options: RestoreOptions = {
     ...source,
     data: server.data,
+    devices: await confirmDevices(server, flags, ui),
     driveKey: server.driveKey,
     atMs,
     isCopy: flags.copy === true || (atMs !== null && flags.takeOver !== true),
@@ -139,7 +143,8 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
     )
     .option("--verify", "also download and verify all file data");
   // People come here from `cfs salvage`, with the same list of drives.
-  return withServerFlags(withQuorumFlags(command), "<dir...>").action((flags: RepairFlags) =>
-    (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended),
-  );
+  return withServerFlags(withQuorumFlags(command), "<dir...>")
+    .addOption(devicesOption())
+    .addOption(wipeOption())
+    .action((flags: RepairFlags) => (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended));
 }

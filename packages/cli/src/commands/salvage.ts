@@ -6,12 +6,13 @@ import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
+import { parseDirectory } from "../input/server-flags.ts";
 import { countsText, printFinding } from "../output/findings.ts";
 import type { Ui } from "../output/output.ts";
 import { PhaseBars } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
-import { parseDirectory, serverOptions, sizeThreadPool } from "./server.ts";
+import { serverOptions, sizeThreadPool } from "./server.ts";
 import type { ServerStartFlags } from "./server.ts";
 
 interface SalvageFlags extends Pick<ServerStartFlags, "data" | "config" | "driveKeyFile" | "driveKeyCommand"> {

@@ -9,23 +9,14 @@
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import {
-  CfsError,
-  type ErrorCode,
-  logLevels,
-  mustBeOutsideCfs,
-  mustNotAbandon,
-  parseAdvertised,
-  parseLabel,
-  parseSwitch,
-  splitAddress,
-} from "@cfs/core";
+import { CfsError, type ErrorCode, mustBeOutsideCfs, mustNotAbandon, parseSwitch } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
-import { driveKeyOf, driveWords, withDriveKeyFlags } from "../input/drive-key-flags.ts";
-import { indexOptions, withServerIndexFlags } from "../input/index-flags.ts";
-import { memoryBytesOf, memoryFacts, memoryOption } from "../input/memory-flag.ts";
+import { pairDevices, type WipeFlags, withDevicesFlag } from "../input/device-flags.ts";
+import { driveKeyOf, driveWords } from "../input/drive-key-flags.ts";
+import { indexOptions } from "../input/index-flags.ts";
+import { memoryBytesOf, memoryFacts } from "../input/memory-flag.ts";
 import {
   type Address,
   defaultPort,
@@ -37,25 +28,16 @@ import {
   repeatedFlag,
   UsageError,
 } from "../input/parse.ts";
-import { scrubOption } from "../input/scrub-option.ts";
 import type { ServerFile } from "../input/server-file.ts";
-import {
-  parseDriveThreads,
-  parseEvictAfter,
-  parseGrace,
-  parseLogLevel,
-  parseRebuildRate,
-  parseServerHttp,
-  parseShards,
-} from "../input/server-values.ts";
+import { clusterDefault, listenDefault, withServerFlags, withShards } from "../input/server-flags.ts";
+import { parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
-import { withServerTraceFlags } from "../input/trace-flags.ts";
-import { withTransportFlags } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
 import { HostedGateway } from "../s3/hosted-gateway.ts";
 import { type HostedOptions, hostedOptions, parseHostedListen } from "../s3/hosted-options.ts";
 import { prepareHosted, printHosted } from "../s3/hosted-start.ts";
+import { confirmDevices } from "../server/new-devices.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { startMaybeUnattended, type UnattendedFlags } from "../server/unattended-start.ts";
@@ -64,11 +46,6 @@ import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } fro
 import type { BucketFlags } from "../tier/tier-key.ts";
 import { mustBeFinished } from "../upgrade/unfinished-mark.ts";
 import { newCommand } from "./command.ts";
-
-export function parseDirectory(text: string): string {
-  if (text === "") throw new UsageError("--data needs a directory, not an empty text");
-  return resolve(parsePath(text));
-}
 
 /** A path of the file begins at the file. In 0.1.0 it began at the working directory. */
 function pathInFile(file: string, text: string): string {
@@ -96,7 +73,8 @@ function isHeldByEnvironment(): boolean {
   }
 }
 
-export interface ServerStartFlags extends BucketFlags, UnattendedFlags, Omit<ServerFile, "labels" | "s3"> {
+export interface ServerStartFlags extends BucketFlags, UnattendedFlags, WipeFlags, Omit<ServerFile, "devices" | "labels" | "s3"> {
+  readonly device?: readonly string[];
   readonly s3?: string;
   readonly acceptOldDrives?: true;
   readonly label?: readonly string[];
@@ -131,10 +109,6 @@ function serverCountBeside(config: string | undefined): number {
 /** More than six drives can hold at once. */
 const poolThreads = "64";
 
-const listenDefault: Address = { host: "127.0.0.1", port: defaultPort };
-/** Of a cluster, which answers nobody without a certificate. */
-const clusterDefault: Address = { host: "0.0.0.0", port: defaultPort };
-
 async function fileOf({ config }: Pick<ServerStartFlags, "config">): Promise<ServerFile> {
   return config === undefined ? {} : (await import("../input/server-file.ts")).readServerFile(config);
 }
@@ -166,6 +140,7 @@ export async function serverOptions(
   const usual = (): Address => (kind !== "start" || belongToCluster(data) ? clusterDefault : listenDefault);
   return {
     data,
+    devices: pairDevices(data, flags.device ?? (flags.data === undefined ? file.devices?.map(inFile) : [])),
     listen: { host: host ?? usual().host, port: port ?? defaultPort },
     http: flags.http ?? file.http ?? null,
     logLevel: flags.log ?? file.log ?? "info",
@@ -244,7 +219,7 @@ export function sizeThreadPool(): void {
   process.env["UV_THREADPOOL_SIZE"] ??= poolThreads;
 }
 
-interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
+interface StartExtras extends Pick<ServerStartFlags, "thenStop" | "wipe" | "yes"> {
   readonly keyFile?: string;
   readonly hosted?: HostedOptions | null;
   /** Gets the number of the server in its cluster. */
@@ -254,19 +229,20 @@ interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
 export async function runServerStart(
   options: ServerOptions,
   ui: Ui,
-  { keyFile = "", thenStop, hosted = null, onRunning }: StartExtras = {},
+  { keyFile = "", thenStop, hosted = null, onRunning, ...wipeFlags }: StartExtras = {},
 ): Promise<void> {
   mustBeOutsideCfs(options.data);
   mustBeFinished(options.data);
   sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");
+  const devices = await confirmDevices(options, wipeFlags, ui);
   const log = new StartLog((line) => ui.stderr.write(line));
   let server: RunningServer;
   try {
     // Timers of a server do not keep the process alive, and a start may wait for one.
     using _alive = setInterval(() => undefined, 60_000);
-    server = await startServer(options, { writeLog: (line) => log.write(line), onStopping: endAnyway, ownsProcess: true });
+    server = await startServer({ ...options, devices }, { writeLog: (line) => log.write(line), onStopping: endAnyway, ownsProcess: true });
   } catch (reason) {
     log.fail();
     throw startError(reason, options);
@@ -312,71 +288,6 @@ export async function runServerStart(
   endStopped();
 }
 
-/** What `init`, `join` and `start` have in common. */
-export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" = "<dir>"): Command {
-  command
-    .option(`--data ${drives}`, "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
-    .option(
-      "--listen <address>",
-      `the address for mounts and commands, HOST:PORT (default: ${formatAddress(listenDefault)}; of a cluster ${formatAddress(clusterDefault)})`,
-      flag(splitAddress),
-    )
-    .option(
-      "--advertise <address>",
-      "where other machines reach this server; repeat it (default: the addresses of this machine)",
-      repeatedFlag(parseAdvertised),
-    )
-    .option(
-      "--authority-secret <file>",
-      "a file with the secret that opens the key of the cluster's authority (default: a file in ~/.cfs)",
-      flag(parsePath),
-    )
-    .option("--keytab <file>", "let mounts in with Kerberos; the file has the key of cfs/HOST", flag(parsePath))
-    .option("--hold-upgrade", "keep the way back to the old release until cfs admin upgrade finish (or set CFS_HOLD_UPGRADE=1)")
-    .option("--all-journal-copies", "no effect: a server always writes each copy of its journal")
-    .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
-    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseServerHttp))
-    .option("--http-hide-paths", "show no paths of the file system in /metrics and /healthz")
-    .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
-    .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
-    .option(
-      "--rebuild-after <duration>",
-      "how long a server may be down before the others rebuild its data (default: 10m)",
-      flag(parseGrace),
-    )
-    .option(
-      "--evict-after <duration>",
-      "how long a mount may be away before its unsent changes are lost (default: 24h)",
-      flag(parseEvictAfter),
-    )
-    .addOption(memoryOption())
-    .addOption(scrubOption())
-    .option(
-      "--rebuild-rate <rate>",
-      "bytes per second that a rebuild may write for each server, or none (default: 200M)",
-      flag(parseRebuildRate),
-    )
-    .option(
-      "--drive-threads <count>",
-      "at most so many threads move the file data of mounts: 0 to 256; 0 leaves it to the main thread (default: one for each core)",
-      flag(parseDriveThreads),
-    )
-    .option(
-      "--label <name=value>",
-      "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
-      repeatedFlag(parseLabel),
-    );
-  return withServerTraceFlags(withTransportFlags(withServerIndexFlags(withDriveKeyFlags(command))));
-}
-
-export function withShards(command: Command): Command {
-  return command.option(
-    "--shards <count>",
-    "parts that a new file system is divided into; this never changes (default: 256)",
-    flag(parseShards),
-  );
-}
-
 function withThenStop(command: Command): Command {
   return command.option("--then-stop", "stop as soon as the server runs, so that a service manager can take over");
 }
@@ -412,11 +323,11 @@ async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Pr
     throw new UsageError("--s3-endpoint and --key-file need --s3 s3://BUCKET/PREFIX");
   const file = await fileOf(flags);
   const [asked, hosted] = [await serverOptions(flags, kind, file), flags.thenStop === true ? null : hostedOf(given, file)];
-  const [options, extras] = hosted === null ? [asked, flags] : await prepareHosted(asked, hosted, flags.data !== undefined, ui);
-  if (url === undefined) return runServerStart(options, ui, extras);
+  const [options, extras] = hosted === null ? [asked, {}] : await prepareHosted(asked, hosted, flags.data !== undefined, ui);
+  if (url === undefined) return runServerStart(options, ui, { ...flags, ...extras });
   const keyFile = keyFileOf(url, flags);
   const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile) };
-  return runServerStart({ ...options, tier }, ui, { ...extras, keyFile });
+  return runServerStart({ ...options, tier }, ui, { ...flags, ...extras, keyFile });
 }
 
 function initCommand(ui: Ui): Command {
@@ -425,11 +336,14 @@ function initCommand(ui: Ui): Command {
     description: "make a cluster, which other machines can use, and run its first server in the foreground",
     examples: [
       ["cfs server init --data /srv/d1 --data /srv/d2", "new drives, or those of a server that ran alone: the data stays"],
+      ["cfs server init --data /srv/d1 --device /dev/nvme1n1", "file data goes to this raw device"],
       ["cfs server init --data /srv/d1 --s3 s3://backup/cfs", "everything also goes to this bucket"],
       ["cfs server init --data /srv/d1 --advertise nas.example.org:9400", "the name by which other machines know this one"],
     ],
   });
-  return withThenStop(withS3(withShards(withServerFlags(command)))).action(async (flags: FlagsWithS3) => runWithS3(flags, "init", ui));
+  return withThenStop(withS3(withShards(withDevicesFlag(withServerFlags(command))))).action(async (flags: FlagsWithS3) =>
+    runWithS3(flags, "init", ui),
+  );
 }
 
 function joinCommand(ui: Ui): Command {
@@ -441,7 +355,7 @@ function joinCommand(ui: Ui): Command {
       ["cfs admin node list", "with three servers, any one can fail"],
     ],
   });
-  return withThenStop(withServerFlags(command))
+  return withThenStop(withDevicesFlag(withServerFlags(command)))
     .option("--token <token>", "lets this machine into the cluster, once; - reads it from standard input")
     .option(
       "--seed <addresses>",
@@ -467,7 +381,7 @@ function startCommand(ui: Ui): Command {
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],
   });
-  return withS3(withShards(withServerFlags(command)))
+  return withS3(withShards(withDevicesFlag(withServerFlags(command))))
     .option(
       "--seed <addresses>",
       "other servers of the cluster, if their addresses have changed: HOST:PORT[,HOST:PORT…]",

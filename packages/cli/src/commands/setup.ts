@@ -12,11 +12,12 @@ import { flag, parseDuration, parsePath, parseServers, repeatedFlag, type Server
 import { scrubOption } from "../input/scrub-option.ts";
 import { parseClusterListen, parseServerHttp, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
+import { parseDirectory } from "../input/server-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { configuredInstances, hostNodesMax, serverConfigPath } from "../setup/config-files.ts";
 import type { ServerSetupFlags } from "../setup/host-plan.ts";
 import { newCommand } from "./command.ts";
-import { parseDirectory, serverOptions } from "./server.ts";
+import { serverOptions } from "./server.ts";
 
 interface TokenFlags {
   readonly token?: string;

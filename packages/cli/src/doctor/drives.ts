@@ -12,11 +12,17 @@ export interface DriveFacts {
   readonly device: number;
   readonly freeBytes: number;
   readonly sizeBytes: number;
+  /** The size of its raw device, if it has one. */
+  readonly deviceBytes?: number | undefined;
 }
 
 const testedTypes: ReadonlySet<string> = new Set(["ext4", "xfs"]);
 const memoryTypes: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
 const fullShare = 0.95;
+/**
+ * Beside a raw device: 2 GiB of writes can wait in the journal, and the state grows with the data.
+ */
+const [folderBytesMin, folderShareMin] = [8 * 2 ** 30, 0.01];
 
 /** `earlier`: the drives that were named before this one. */
 export function judgeDrive(drive: DriveFacts, earlier: readonly DriveFacts[]): Finding[] {
@@ -35,17 +41,23 @@ export function judgeDrive(drive: DriveFacts, earlier: readonly DriveFacts[]): F
   }
   if (freeBytes < sizeBytes * (1 - fullShare))
     found.push(warning("drive.space", `${path} has only ${formatBytes(freeBytes)} free`, "it takes no more data", "free some space there"));
+  const wantedBytes = drive.deviceBytes === undefined ? 0 : Math.max(folderBytesMin, drive.deviceBytes * folderShareMin);
+  if (sizeBytes < wantedBytes) {
+    const [cost, next] = ["the drive can count as full while its device has space", `give it ${formatBytes(wantedBytes)}`];
+    found.push(warning("drive.folder", `${path} has only ${formatBytes(sizeBytes)} for journal and state`, cost, next));
+  }
   if (found.length > 0) return found;
   return [fine("drive", `${path} is ${drive.isEmpty ? "empty" : "a drive"}, on ${mount.type}, with ${formatBytes(freeBytes)} free`)];
 }
 
 async function factsOf(path: string): Promise<DriveFacts> {
-  const isEmpty = (await (await import("@cfs/server")).checkDrive(path)) === "empty";
+  const identity = await (await import("@cfs/server")).checkDrive(path);
+  const isEmpty = identity === null;
   const real = `${realpathSync(path)}/`;
   const above = listMounts().filter(({ mountpoint }) => mountpoint === "/" || real.startsWith(`${mountpoint}/`));
   const mount = above.toSorted((one, other) => one.mountpoint.length - other.mountpoint.length).at(-1);
   const { bsize, bavail, blocks } = statfsSync(path);
-  const sizes = { freeBytes: bsize * bavail, sizeBytes: bsize * blocks };
+  const sizes = { freeBytes: bsize * bavail, sizeBytes: bsize * blocks, deviceBytes: identity?.device?.sizeBytes };
   return { path, isEmpty, mount: mount ?? { mountpoint: "/", type: "an unknown file system" }, device: statSync(path).dev, ...sizes };
 }
 

@@ -8,6 +8,7 @@ import { configuredInstances, configuredServers, type Instance, localAddress } f
 import { hasSystemd, hostUnit, isEnabled, serverUnit } from "../setup/systemd.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
+import { deviceFindings, newDeviceFindings } from "./devices.ts";
 import { diskFindings } from "./disks.ts";
 import { areUnused, driveFindings, vanishedFindings } from "./drives.ts";
 import { type Finding, warning } from "./finding.ts";
@@ -19,7 +20,7 @@ import { surveyServers } from "./survey.ts";
 import { judgeServer, mountFindings } from "./units.ts";
 import { mountVersionFindings, versionFindings } from "./versions.ts";
 
-export interface DoctorFlags extends Pick<ServerStartFlags, "data" | "listen" | "config" | "s3" | "s3Endpoint"> {
+export interface DoctorFlags extends Pick<ServerStartFlags, "data" | "device" | "listen" | "config" | "s3" | "s3Endpoint"> {
   readonly server?: ServerAddress;
 }
 
@@ -32,6 +33,7 @@ async function clusterFindings(server: ServerAddress | null, signal: AbortSignal
   return [
     ...offsetFindings(answers),
     ...serverFindings(survey),
+    ...deviceFindings(status === null || status instanceof CfsError ? [] : status.drives),
     ...(tier === undefined ? [] : [tierFinding(tier)]),
     ...versionFindings(answers),
     ...mountVersionFindings(details?.sessions ?? []),
@@ -61,6 +63,7 @@ async function examineServer(flags: ServerStartFlags, instance: Instance | null,
   const found = isSetUp ? [] : await vanishedFindings(own.data);
   if (instance !== null && found.length === 0)
     found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(instance.unit, signal) : null }, instance));
+  if (!isSetUp) found.push(...(await newDeviceFindings(own.devices)));
   found.push(...(await portFindings({ ...own, isRunning }, signal)));
   return { found, data: own.data, address: isSetUp ? localAddress(own.listen) : null, isRunning };
 }

@@ -23,6 +23,7 @@ import { parseTransport } from "./transport-flags.ts";
 
 export interface ServerFile extends ServerIndexFlags, DriveKeyFlags, HostedFlags {
   readonly data?: readonly string[] | undefined;
+  readonly devices?: readonly string[] | undefined;
   readonly listen?: AddressParts | undefined;
   readonly http?: Address | undefined;
   readonly httpHidePaths?: boolean | undefined;
@@ -52,6 +53,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags, HostedFlags
 
 const schema: z.ZodType<ServerFile> = keys({
   data: listOf(parsed(parsePath)),
+  devices: listOf(parsed(parsePath)),
   listen: parsed(splitAddress),
   http: parsed(parseServerHttp),
   httpHidePaths: parsed(parseSwitch),

@@ -32,7 +32,7 @@ export async function planServers(flags: ServerSetupFlags): Promise<PlannedServe
   const known = isConfigured && !isAlone ? await Promise.all(found.map(({ config }) => serverOptions({ config }, "join"))) : [];
   const { data = [] } = flags;
   const { kernelClassOf } = await import("@cfs/server");
-  const classes = await Promise.all(data.map((path) => kernelClassOf(path)));
+  const classes = await Promise.all(data.map((path) => kernelClassOf({ path })));
   const plan = planHost(flags, {
     name: known.map(hostNameOf)[0] ?? ownName(),
     coreCount: usableCoreCount(),

@@ -7,12 +7,13 @@
  * nothing needs it, unless it is lost or somebody forces that.
  */
 import { maintenanceService } from "@cfs/api";
-import type { Drive } from "@cfs/api";
+import type { DeviceWish, Drive } from "@cfs/api";
 import { CfsError, parseDriveClass, pause, Periodic, UsageError } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
 import type { DriveSet, Member, NodeCalls } from "@cfs/drives";
 import { blankDrive, driveName, memberNamed, takesData } from "@cfs/drives";
 import type { Census, Port, Ports } from "@cfs/engine";
+import { rulesWithDevices } from "@cfs/namespace";
 import type { DriveRecord, FragmentPlace } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
 import type { NodeBook } from "../node-book.ts";
@@ -30,7 +31,7 @@ export interface MoveDetails {
 }
 
 export interface ClusterDrivesParts {
-  readonly engine: Ports<"table" | "segments" | "overview" | "capacity">;
+  readonly engine: Ports<"shards" | "table" | "segments" | "overview" | "capacity">;
   readonly self: number;
   /** The drives of this node. */
   readonly driveSet: DriveSet;
@@ -151,7 +152,7 @@ export class ClusterDrives {
   }
 
   /** Takes a directory into service. `node` may be 0 where there is only one. */
-  add(node: number, path: string): Promise<Member> {
+  add(node: number, path: string, device?: DeviceWish): Promise<Member> {
     const { engine, self, turns } = this.#parts;
     const nodes = engine.table.nodes.filter(({ state }) => state !== "removed");
     if (node === 0 && nodes.length > 1)
@@ -159,16 +160,20 @@ export class ClusterDrives {
         "INVALID",
         `this cluster has ${nodes.length} servers; say which one has ${path}: --node NUMBER; see: cfs admin node list`,
       );
-    return turns.run(() => this.#add(node === 0 ? self : node, path));
+    return turns.run(() => this.#add(node === 0 ? self : node, path, device));
   }
 
-  async #add(node: number, path: string, driveClass?: string): Promise<Member> {
+  async #add(node: number, path: string, device: DeviceWish | undefined, driveClass?: string): Promise<Member> {
     const { engine, self, driveSet, calls, book, reports } = this.#parts;
     if (node !== self) book.node(node);
+    if (device !== undefined && (engine.shards.map?.rulesVersion ?? 1) < rulesWithDevices)
+      throw new CfsError("NOT_SUPPORTED", "raw devices need this release on all servers", {
+        details: { next: "upgrade all servers first" },
+      });
     const drive =
       node === self
-        ? await driveSet.add(path)
-        : (await calls.call(node, maintenanceService.openDrive, { path, node }, openTimeoutMs)).drive;
+        ? await driveSet.add(path, device)
+        : (await calls.call(node, maintenanceService.openDrive, { path, node, ...(device && { device }) }, openTimeoutMs)).drive;
     if (drive === null) throw new CfsError("CORRUPT", `server ${node} has named no drive for ${path}`);
     const record = await book.enterDrive(drive.driveId, node, driveClass ?? drive.driveClass);
     // Its node may have entered it a moment before.
@@ -271,7 +276,7 @@ export class ClusterDrives {
    * Puts a new drive of the same node in the place of another. If the directory holds the very
    * drive that is to be replaced, that drive is back, and nothing moves.
    */
-  replace(word: string, path: string, wholeId: string = word): Promise<Member> {
+  replace(word: string, path: string, wholeId: string = word, device?: DeviceWish): Promise<Member> {
     const { engine, turns } = this.#parts;
     return turns.run(async () => {
       const gone = await this.#goneAlready(wholeId);
@@ -286,12 +291,12 @@ export class ClusterDrives {
       if (this.#moves.has(member.index))
         throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
       if (present !== undefined && takesData(member)) {
-        await this.#add(member.node, path);
+        await this.#add(member.node, path, device);
         const facts = { table: engine.segments.table, census: await engine.overview.current(), spaces: engine.capacity.report.drives };
         const why = whyNeeded(facts, ({ index }) => index === member.index);
         if (why !== null) throw new CfsError("INVALID", `${path} is already a drive, and ${why}; choose an empty directory`);
       }
-      const added = await this.#add(member.node, path, this.#chosenClassOf(member));
+      const added = await this.#add(member.node, path, device, this.#chosenClassOf(member));
       if (added.driveId === member.driveId) return added;
       const { unreadableBytes, doubtfulBytes } = await engine.overview.current();
       const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);

@@ -1,6 +1,7 @@
 /** A drive of the cluster as people see it, and the words by which they name it. */
 import type { Drive } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, formatBytes } from "@cfs/core";
+import type { AttachedDevice } from "@cfs/storage";
 
 export interface Member extends Drive {
   /** In the table of drives. */
@@ -14,6 +15,21 @@ export function blankDrive(driveId: string, node: number): Drive {
   const sizes = { capacityBytes: 0, usedBytes: 0, reservedBytes: 0, fragmentBytes: 0 };
   const errors = { readErrors: 0, writeErrors: 0, checksumErrors: 0 };
   return { driveId, node, path: "", state: "DRIVE_UNKNOWN", reason: "", driveClass: "", ...errors, ...sizes };
+}
+
+/** The raw device of a drive that is in service. */
+export function deviceOf(drive: { readonly device: AttachedDevice | null } | null): Pick<Drive, "device"> {
+  if (!drive?.device) return {};
+  const { path, canZero, lostBytes, passthroughProblem, streamsProblem } = drive.device.facts;
+  return { device: { path, canZero, lostBytes, passthroughProblem, streamsProblem } };
+}
+
+/** A device that has lost both copies of a table is suspect, whatever its errors say. */
+export function lossOn(
+  drive: { readonly device: AttachedDevice | null } | null,
+): { readonly state: "suspect"; readonly reason: string } | null {
+  const lostBytes = drive?.device?.facts.lostBytes ?? 0;
+  return lostBytes === 0 ? null : { state: "suspect", reason: `its device has lost the tables of ${formatBytes(lostBytes)}; scrub it` };
 }
 
 export function takesData({ state }: Pick<Drive, "state">): boolean {

@@ -13,19 +13,19 @@ import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, ClusterId, Logger, NodeId, Random, SteadyClock } from "@cfs/core";
 import type { FileGroupLog } from "@cfs/replication";
 import { Drive } from "@cfs/storage";
-import type { AbandonableIo, DriveKeys, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
+import type { AbandonableIo, DeviceWish, DriveKeys, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
 import { CopyKeeper } from "../state/copy-keeper.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
 import { StateCopies } from "../state/state-copies.ts";
 import { DriveHealth } from "./drive-health.ts";
-import { blankDrive } from "./drive-record.ts";
+import { blankDrive, deviceOf, lossOn } from "./drive-record.ts";
 import { readRegistry, writeRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
 import { DriveReturn } from "./drive-return.ts";
 import type { LostDrive } from "./drive-return.ts";
 import { DriveWatch } from "./drive-watch.ts";
 import { kernelClassOf } from "./kernel-class.ts";
-import { mustBePrivate, openOrFormat } from "./new-drives.ts";
+import { mustBePrivate, notItsDevice, openOrFormat } from "./new-drives.ts";
 
 /** The list of drives is a hint: nobody waits longer for a drive that hangs. */
 const registryWaitMs = 3_000;
@@ -146,7 +146,7 @@ export class DriveSet {
   static async open(parts: DriveSetParts): Promise<DriveSet> {
     const set = new DriveSet(parts);
     const registry = await set.#readRegistry();
-    for (const member of set.#members) if (member.drive !== null) member.kernelClass = await kernelClassOf(member.path);
+    for (const member of set.#members) if (member.drive !== null) member.kernelClass = await kernelClassOf(member.drive);
     // Where it says the same as before, the start does not wait until every drive has it again.
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
@@ -203,9 +203,9 @@ export class DriveSet {
   }
 
   #shown({ driveId, path, drive, outage, health, errors, kernelClass = "" }: Member): ShownDrive {
-    const { state, reason } = health.verdict(this.#parts.clock.monotonicMs());
+    const { state, reason } = lossOn(drive) ?? health.verdict(this.#parts.clock.monotonicMs());
     const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
-    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass: kernelClass, ...errors, ...shown };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass: kernelClass, ...errors, ...shown, ...deviceOf(drive) };
   }
 
   /** Takes over what the coordinator knows. Safe to repeat. */
@@ -326,12 +326,13 @@ export class DriveSet {
    * Takes a directory into service: a new drive in an empty one, or a drive of this node that came
    * back.
    */
-  add(path: string): Promise<ShownDrive> {
-    return this.#inTurn(async () => this.#shown(await this.#add(resolvePath(path))));
+  add(path: string, device?: DeviceWish): Promise<ShownDrive> {
+    return this.#inTurn(async () => this.#shown(await this.#add(resolvePath(path), device)));
   }
 
-  async #add(path: string): Promise<Member> {
+  async #add(path: string, device?: DeviceWish): Promise<Member> {
     const known = this.#members.find(({ drive }) => drive?.path === path);
+    if (known?.drive && device && device.path !== known.drive.identity.device?.path) throw notItsDevice(path, known.drive.identity);
     // A command that stopped halfway is given again.
     if (known?.exit === "stays") return known;
     if (known !== undefined)
@@ -339,14 +340,8 @@ export class DriveSet {
         details: { next: "it needs no command; keep it in place until it has left; see: cfs admin status" },
       });
     if (this.#parts.hasSecrets()) await mustBePrivate([path]);
-    return this.#take(path, (parts, owner) =>
-      openOrFormat(
-        parts,
-        path,
-        owner,
-        this.#removed.map(({ driveId }) => driveId),
-      ),
-    );
+    const removedIds = this.#removed.map(({ driveId }) => driveId);
+    return this.#take(path, (parts, owner) => openOrFormat(parts, path, owner, removedIds, device));
   }
 
   /** Opens a drive and uses it; where one failed before, its directory works again. */
@@ -369,7 +364,7 @@ export class DriveSet {
   async #serve(drive: Drive): Promise<Member> {
     const { open, keys, log, containers, logger, spreadTrust } = this.#parts;
     const { driveId, path } = drive;
-    const kernelClass = await kernelClassOf(path);
+    const kernelClass = await kernelClassOf(drive);
     try {
       await keys.admit(drive);
       await containers.open(driveId, path);

@@ -118,6 +118,8 @@ export class DriveWatch {
       throw new CfsError("NO_DEVICE", `${drive.path} is now drive ${identity.driveId}, not ${drive.driveId}`);
     }
     if (!mustProbe) return;
+    // First, because a full folder ends the look.
+    await drive.device?.probe();
     const { writeMs, readMs } = await probeDrive(this.#parts, drive.path);
     this.#parts.onProbed?.(drive, writeMs + readMs);
   }

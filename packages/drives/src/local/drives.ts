@@ -10,13 +10,13 @@ import { readdir } from "node:fs/promises";
 import { resolve } from "node:path";
 import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
 import type { ClusterId, Logger, NodeId, Random } from "@cfs/core";
-import { checkNew, Drive, finishFormat, openDrives as openExisting, readIdentity } from "@cfs/storage";
-import type { DriveIdentity, DriveOwner, DriveParts, PreparedDrive } from "@cfs/storage";
+import { checkNew, devicesOf, Drive, finishFormat, openDrives as openExisting, readIdentity } from "@cfs/storage";
+import type { DeviceWish, DriveIdentity, DriveOwner, DriveParts, PreparedDrive } from "@cfs/storage";
 import { usualPlan } from "../state/copy-plan.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
 import { readRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive } from "./drive-registry.ts";
-import { mustBeFit } from "./new-drives.ts";
+import { mustBeFit, notItsDevice } from "./new-drives.ts";
 
 export interface UnusableDrive {
   readonly path: string;
@@ -50,6 +50,8 @@ export interface OpenDrivesOptions {
   readonly isDegraded: boolean;
   /** Whose new drives are. Default: of a new file system. */
   readonly newOwner?: () => Promise<DriveOwner>;
+  /** For new drives, by their directories. A drive that exists finds its device by itself. */
+  readonly devices?: ReadonlyMap<string, DeviceWish> | undefined;
 }
 
 interface Look {
@@ -69,12 +71,14 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
   const looks = await Promise.all(paths.map((path) => look(parts, path)));
   const isNew = looks.every(({ identity, error }) => identity === null && error === null);
   if (isNew) await mustBeFit(paths);
+  for (const { path, identity } of looks)
+    if (identity !== null && identity.device === undefined && options.devices?.has(path) === true) throw notItsDevice(path, identity);
   const {
     list: opened,
     unusable,
     registry,
   } = isNew
-    ? { list: await format(parts, paths, options.newOwner), unusable: [], registry: [] }
+    ? { list: await format(parts, paths, options), unusable: [], registry: [] }
     : await openKnown(parts, await finished(parts, looks), options);
   const { list, refused } = await admitAll(parts, opened, options);
   const [first] = list;
@@ -216,8 +220,10 @@ async function openNamed(parts: OpenDrivesParts, wanted: readonly Look[], paths:
   try {
     return await openExisting(parts, paths, null);
   } catch (reason) {
-    // An empty directory, as where a drive is not mounted.
-    throw CfsError.from(reason).code === "NOT_FOUND" ? withStep(CfsError.from(reason)) : reason;
+    // An empty directory, as where a drive is not mounted; or a raw device that is missing.
+    throw ["NOT_FOUND", "NO_DEVICE"].includes(CfsError.from(reason).code) && !("next" in CfsError.from(reason).details)
+      ? withStep(CfsError.from(reason))
+      : reason;
   }
 }
 
@@ -273,14 +279,25 @@ export function newId(random: Random): string {
   return Buffer.from(random.bytes(new Uint8Array(16))).toString("hex");
 }
 
-async function format(parts: OpenDrivesParts, paths: readonly string[], newOwner: OpenDrivesOptions["newOwner"]): Promise<Drive[]> {
+async function checkDevices({ io }: DriveParts, devices: ReadonlyMap<string, DeviceWish> = new Map()): Promise<void> {
+  const pathByNumber = new Map<string, string>();
+  for (const [folder, wish] of devices) {
+    const number = await devicesOf(io).check(folder, wish);
+    const other = pathByNumber.get(number);
+    if (other !== undefined) throw new CfsError("INVALID", `${wish.path} is the same device as ${other}; each drive needs its own`);
+    pathByNumber.set(number, wish.path);
+  }
+}
+
+async function format(parts: OpenDrivesParts, paths: readonly string[], { newOwner, devices }: OpenDrivesOptions): Promise<Drive[]> {
   const { io, random, logger } = parts;
   for (const path of paths) await checkNew(io, path);
+  await checkDevices(parts, devices);
   const owner = (await newOwner?.()) ?? { clusterId: newId(random) as ClusterId, nodeId: newId(random) as NodeId, node: 1 };
   const prepared: PreparedDrive[] = [];
   const drives: Drive[] = [];
   try {
-    for (const path of paths) prepared.push(await Drive.prepare(parts, path, owner));
+    for (const path of paths) prepared.push(await Drive.prepare(parts, path, owner, devices?.get(path)));
     for (const drive of prepared) drives.push(await drive.commit());
   } catch (reason) {
     for (const drive of prepared) drive.cancel();

@@ -33,13 +33,13 @@ mounts.push("1 1 0:30 / /t/memory rw - tmpfs none rw\n", "1 1 0:31 / /t/btrfs rw
 writeFileSync(placeOf("proc/self/mountinfo"), mounts.join(""));
 
 test.each(["/t/d1", "/t/memory2", "/t/raid/d1", "/t/btrfs"])("a disk under %s rotates", async (path) => {
-  expect(await kernelClassOf(path, root)).toBe("hdd");
+  expect(await kernelClassOf({ path }, root)).toBe("hdd");
 });
 
 test.each(["/t/my flash/d1", "/t/guest", "/t/scsi", "/t/memory"])("%s counts as flash", async (path) => {
-  expect(await kernelClassOf(path, root)).toBe("ssd");
+  expect(await kernelClassOf({ path }, root)).toBe("ssd");
 });
 
 test("a machine without /proc has flash", async () => {
-  expect(await kernelClassOf("/t/d1", `${root}/none`)).toBe("ssd");
+  expect(await kernelClassOf({ path: "/t/d1" }, `${root}/none`)).toBe("ssd");
 });

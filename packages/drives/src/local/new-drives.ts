@@ -8,7 +8,7 @@ import { access, constants, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { CfsError, mustBeOutsideCfs, shellWord, unless } from "@cfs/core";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
-import type { DriveOwner, DriveParts } from "@cfs/storage";
+import type { DeviceWish, DriveIdentity, DriveOwner, DriveParts } from "@cfs/storage";
 
 /** Room for a container, a journal file and the state, twice over. */
 export const driveBytesMin: number = 128 << 20;
@@ -60,22 +60,40 @@ async function mustBeWritable(path: string): Promise<void> {
   }
 }
 
+/** A drive keeps its kind and its device for good. */
+export function notItsDevice(path: string, { device }: DriveIdentity): CfsError {
+  const next = "name an empty directory for the device; to move the data there: cfs admin drive replace DRIVE DIR --device DEVICE";
+  const has = device === undefined ? "without a device" : `with the device that was at ${device.path}`;
+  return new CfsError("EXISTS", `${path} is a drive already, ${has}`, { details: { next } });
+}
+
 /**
  * A drive of this node that comes back, or a new one in an empty directory; drives that were
  * removed stay out.
  */
-export async function openOrFormat(parts: DriveParts, path: string, owner: DriveOwner, removedIds: readonly string[]): Promise<Drive> {
+export async function openOrFormat(
+  parts: DriveParts,
+  path: string,
+  owner: DriveOwner,
+  removedIds: readonly string[],
+  wish?: DeviceWish,
+): Promise<Drive> {
   mustBeOutsideCfs([path]);
   const identity = await unless(["NOT_FOUND", "NOT_DIRECTORY"], () => readIdentity(parts.io, path));
   if (identity === null) {
     await checkNew(parts.io, path);
     await mustBeFit([path]);
-    return Drive.format(parts, path, owner);
+    return Drive.format(parts, path, owner, wish);
   }
   if (removedIds.includes(identity.driveId)) {
     throw new CfsError("EXISTS", `${path} is drive ${identity.driveId}, which was removed from this server`, {
       details: { next: "empty the directory to use it as a new drive" },
     });
   }
-  return Drive.open(parts, path, owner);
+  if (wish === undefined) return Drive.open(parts, path, owner);
+  if (wish.path !== identity.device?.path) throw notItsDevice(path, identity);
+  // A new disk can have the name of the old one.
+  return Drive.open(parts, path, owner).catch((reason: unknown) => {
+    throw CfsError.from(reason).code === "NO_DEVICE" ? notItsDevice(path, identity) : reason;
+  });
 }

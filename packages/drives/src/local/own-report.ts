@@ -116,12 +116,15 @@ export class OwnReport {
 
   async #measure(): Promise<void> {
     const { open, log, clock } = this.#parts;
-    let [journalBytes, stateBytes] = [0, 0];
-    for (const { path, driveId } of [...open]) {
-      journalBytes += Math.max(0, (await directoryBytes(`${path}/journal`)) - log.spareBytes(driveId));
-      stateBytes += await directoryBytes(`${path}/state`);
+    let [journalBytes, stateBytes, outsideBytes] = [0, 0, 0];
+    for (const { path, driveId, device } of [...open]) {
+      const journal = Math.max(0, (await directoryBytes(`${path}/journal`)) - log.spareBytes(driveId));
+      const state = await directoryBytes(`${path}/state`);
+      journalBytes += journal;
+      stateBytes += state;
+      if (device !== null) outsideBytes += journal + state;
     }
-    this.#measured = { journalBytes, stateBytes };
+    this.#measured = { journalBytes, stateBytes, outsideBytes };
     this.#measuredMs = clock.monotonicMs();
   }
 }

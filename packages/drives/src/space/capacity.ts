@@ -25,6 +25,8 @@ export interface DriveSpace {
   readonly freeBytes: number;
 }
 
+type FileSystemSpace = Omit<DriveSpace, "drive" | "node">;
+
 export interface DriveRoom extends DriveSpace {
   /** Used on the file system, but ready for new data. */
   readonly preparedBytes: number;
@@ -79,8 +81,8 @@ const logFileShareMax = 1 / 32;
  * A power of two, so small that the files which are in use, ready and spare stay a small part of
  * the smallest drive.
  */
-export function logFileBytes(spaces: readonly Omit<DriveSpace, "drive" | "node">[]): number {
-  const { drives } = computeCapacity(spaces.map((space, drive) => ({ ...space, drive, node: 1, preparedBytes: 0 })));
+export function logFileBytes(spaces: readonly (FileSystemSpace & { readonly folder?: FileSystemSpace })[]): number {
+  const { drives } = computeCapacity(spaces.map((space, drive) => ({ ...(space.folder ?? space), drive, node: 1, preparedBytes: 0 })));
   const smallest = Math.min(...drives.map(({ totalBytes }) => totalBytes));
   let bytes = logFileBytesMax;
   while (bytes > logFileBytesMin && bytes > smallest * logFileShareMax) bytes /= 2;

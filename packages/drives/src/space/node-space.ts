@@ -13,6 +13,8 @@ export interface MeasuredDrive {
   readonly device: number;
   readonly totalBytes: number;
   readonly freeBytes: number;
+  /** Of a drive with a raw device: the figures above are those of the device then. */
+  readonly folder?: MeasuredDrive;
 }
 
 export interface NodeDriveSpace extends MeasuredDrive {
@@ -35,10 +37,11 @@ export class NodeSpace {
   async measure(): Promise<readonly NodeDriveSpace[]> {
     const { measure, prepared } = this.#parts;
     const drives = await measure();
-    const spaces = drives.map((drive) => ({ ...drive, preparedBytes: prepared.bytes(drive.driveId) }));
+    const spaces = drives.map(({ folder, ...drive }) => ({ ...drive, preparedBytes: prepared.bytes(drive.driveId, folder !== undefined) }));
+    const folders = drives.map((drive) => drive.folder ?? drive);
     await Promise.all(
-      drives.map(({ driveId, device, freeBytes, totalBytes }) => {
-        const isFirstOfDevice = drives.find((one) => one.device === device)?.driveId === driveId;
+      folders.map(({ driveId, device, freeBytes, totalBytes }) => {
+        const isFirstOfDevice = folders.find((one) => one.device === device)?.driveId === driveId;
         return prepared.adjust(driveId, freeBytes, reserveOf(totalBytes), isFirstOfDevice);
       }),
     );

@@ -31,9 +31,11 @@ export class PreparedSpace {
     parts.containers.onFull = (driveId) => this.#quietly(driveId, () => this.#giveBackSpares(driveId));
   }
 
-  bytes(driveId: string): number {
+  /** What lies in the folder of a drive with a raw device is no space for fragments. */
+  bytes(driveId: string, hasDevice = false): number {
     const { containers, log } = this.#parts;
-    return (containers.get(driveId)?.unusedBytes ?? 0) + log.spareBytes(driveId) + (this.#ballastOf(driveId)?.bytes ?? 0);
+    const inFolder = hasDevice ? 0 : log.spareBytes(driveId) + (this.#ballastOf(driveId)?.bytes ?? 0);
+    return (containers.get(driveId)?.unusedBytes ?? 0) + inFolder;
   }
 
   /**

@@ -36,10 +36,13 @@ export interface SpaceReport {
 export interface MeasuredSpace {
   readonly journalBytes: number;
   readonly stateBytes: number;
+  /** Their part in the folders of drives with raw devices. The size of such a drive is that of its device. */
+  readonly outsideBytes?: number;
 }
 
 export function explainSpace(usage: Usage, capacity: CapacityReport, measured: MeasuredSpace): SpaceReport {
-  const { rawTotalBytes, rawFreeBytes, preparedBytes } = capacity;
+  const { rawFreeBytes, preparedBytes } = capacity;
+  const rawTotalBytes = capacity.rawTotalBytes + (measured.outsideBytes ?? 0);
   const usedBytes = rawTotalBytes - rawFreeBytes;
   const unusedBytes = rawFreeBytes - preparedBytes;
   const reserveBytes = Math.min(capacity.reserveBytes, unusedBytes);

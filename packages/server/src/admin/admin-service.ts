@@ -139,11 +139,15 @@ function exactHandlers(parts: AdminParts): ReturnType<typeof adminHandlers> {
       return { ...report, waits, trend: parts.insight.trend() };
     },
     driveList: () => status.askNodes().then(() => ({ drives: drives.members })),
-    driveAdd: async ({ node, path }) => ({ drive: await parts.spreading.whileAdding(() => drives.add(node, path)) }),
+    driveAdd: async ({ node, path, device }) => ({
+      drive: await parts.spreading.whileAdding(() => drives.add(node, path, device ?? undefined)),
+    }),
     safetySet: ({ name }) => parts.spreading.choose(name).then(() => ({})),
     driveRemove: async ({ driveId, force, wholeId }) => ({ drive: await drives.remove(driveId, force, wholeId) }),
     driveSet: async (request) => ({ drives: await drives.setClass(request.drives, request.driveClass) }),
-    driveReplace: async ({ oldDriveId, newPath, wholeId }) => ({ drive: await drives.replace(oldDriveId, newPath, wholeId) }),
+    driveReplace: async ({ oldDriveId, newPath, wholeId, device }) => ({
+      drive: await drives.replace(oldDriveId, newPath, wholeId, device ?? undefined),
+    }),
     ...checkCalls(parts),
     fileInfo: (request) => fileInfo(parts, request),
     clientList: async () => {

@@ -467,7 +467,7 @@ export class NodeStatus {
   get #measured(): MeasuredSpace {
     const { reports } = this.#parts;
     const sum = (name: keyof MeasuredSpace): number => reports.nodes.reduce((bytes, node) => bytes + (reports.of(node)?.[name] ?? 0), 0);
-    return { journalBytes: sum("journalBytes"), stateBytes: sum("stateBytes") };
+    return { journalBytes: sum("journalBytes"), stateBytes: sum("stateBytes"), outsideBytes: sum("outsideBytes") };
   }
 
   /** Asks the nodes for their drives. Every new mount waits for this, so it takes no census. */

@@ -10,7 +10,7 @@ import { CfsError, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { openDrives, writePrivate } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
-import { AbandonableIo, MirroredKv, readIdentity, RingIo } from "@cfs/storage";
+import { AbandonableIo, DeviceIo, MirroredKv, readIdentity, RingIo } from "@cfs/storage";
 import type { DriveKeys } from "@cfs/storage";
 import { DriveRemains } from "@cfs/storage/remains";
 import type { NodeSecrets } from "@cfs/trust";
@@ -92,7 +92,8 @@ export class OwnSurvivor {
     mustOwn(server.data);
     await using stack = new AsyncDisposableStack();
     const machine = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
-    const keys = await openDriveKeys({ ...machine, io: stack.use(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 })) }, server);
+    const io = stack.use(new DeviceIo({ ...machine, io: await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }) }));
+    const keys = await openDriveKeys({ ...machine, io }, server);
     const parts = { ...machine, keys, io: new AbandonableIo(keys.io) };
     const drives = stack.adopt(await openDrives(parts, server.data, { isDegraded: server.degraded }), (open) => open.close());
     const own = new OwnSurvivor(parts, drives, server);

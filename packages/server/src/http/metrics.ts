@@ -273,6 +273,13 @@ export class Metrics {
           (["read", "write", "checksum"] as const).map((kind) => [{ ...labelsOf(drive), kind }, drive[`${kind}Errors`]] as const),
         ),
     );
+    this.#set.gauge("cfs_drive_device_info", "Always 1; the labels have the raw device of a drive, and how it is reached", () =>
+      drives.members.flatMap(({ device, ...drive }) => {
+        if (!device) return [];
+        const ways = { passthrough: String(device.passthroughProblem === ""), streams: String(device.streamsProblem === "") };
+        return [[{ ...labelsOf(drive), device: device.path, ...ways }, 1] as const];
+      }),
+    );
     labelled("cfs_drive_up", "1 if the drive is in service", ({ state }) => Number(state === "DRIVE_ONLINE" || state === "DRIVE_SUSPECT"));
     labelled("cfs_drive_suspect", "1 if the drive has many errors or is slow", ({ state }) => Number(state === "DRIVE_SUSPECT"));
     labelled("cfs_drive_fragment_bytes", "Fragments on the drive", ({ fragmentBytes }) => fragmentBytes);

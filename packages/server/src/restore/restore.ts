@@ -28,7 +28,7 @@ export interface RestoreSource extends BucketAddress {
   readonly keys: () => Promise<readonly string[]>;
 }
 
-export interface RestoreOptions extends RestoreSource, Pick<ServerOptions, "driveKey"> {
+export interface RestoreOptions extends RestoreSource, Pick<ServerOptions, "driveKey" | "devices"> {
   readonly data: readonly string[];
   /** Since 1970; null for the newest set. */
   readonly atMs: number | null;
@@ -96,7 +96,7 @@ export async function restore(options: RestoreOptions, job: Job): Promise<Restor
   const source = await openSource(bucket, options);
   const wanted = setAt(source.head.sets, atMs ?? Number.POSITIVE_INFINITY);
   const mustStaySilent = await askOwner(bucket, source, options);
-  await using target = await RestoredDrives.open(parts, data, options.driveKey);
+  await using target = await RestoredDrives.open(parts, data, options.driveKey, options.devices);
   const isResumed = target.mark !== null;
   const mark = markOf(target, source, wanted, options);
   const { set, head } = mark;

@@ -22,8 +22,8 @@ import {
 import type { DriveRecord, KeySpace } from "@cfs/namespace";
 import { ChangedKeys, RecentTerms, noUpdate, stateSpace } from "@cfs/replication";
 import type { FileGroupLog, GroupUpdate } from "@cfs/replication";
-import { AbandonableIo, RingIo } from "@cfs/storage";
-import type { BufferPool, DriveKeys, KeySource, MirroredKv } from "@cfs/storage";
+import { AbandonableIo, DeviceIo, RingIo } from "@cfs/storage";
+import type { BufferPool, DeviceWish, DriveKeys, KeySource, MirroredKv } from "@cfs/storage";
 import { encodeSettings, restoreKey } from "@cfs/tier";
 import type { TierSettings } from "@cfs/tier";
 import type { ConsistentSet, Head } from "@cfs/tier/bucket";
@@ -77,14 +77,19 @@ export class RestoredDrives {
   }
 
   /** The drives must be empty, or those of a restore that was interrupted. */
-  static async open({ clock, random }: MachineParts, data: readonly string[], driveKey?: KeySource): Promise<RestoredDrives> {
+  static async open(
+    { clock, random }: MachineParts,
+    data: readonly string[],
+    driveKey?: KeySource,
+    devices?: ReadonlyMap<string, DeviceWish>,
+  ): Promise<RestoredDrives> {
     await checkDirectories(data);
     await using stack = new AsyncDisposableStack();
-    const ring = stack.use(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }));
-    const keys = await openDriveKeys({ io: ring, clock, random, logger: silentLogger }, { data, driveKey });
+    const below = stack.use(new DeviceIo({ io: await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }), clock, logger: silentLogger }));
+    const keys = await openDriveKeys({ io: below, clock, random, logger: silentLogger }, { data, driveKey });
     const io = new AbandonableIo(keys.io);
     const parts = { io, keys, clock, random, logger: silentLogger };
-    const drives = await openDrives(parts, data, { isDegraded: false });
+    const drives = await openDrives(parts, data, { isDegraded: false, devices });
     stack.defer(() => drives.close());
     const kv = await openState(parts, drives, () => undefined);
     stack.defer(() => kv.close());

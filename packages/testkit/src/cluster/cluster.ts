@@ -18,6 +18,7 @@ import { Janitor, testbedVariable } from "./janitor.ts";
 import { workerOf } from "./mount-worker.ts";
 import { programArguments, run, startLogged, tail } from "./program.ts";
 import type { CommandResult } from "./program.ts";
+import { hasTestDevices, TestDevice } from "./test-device.ts";
 
 export interface ClusterOptions {
   /** How many drives; default 6. */
@@ -26,6 +27,8 @@ export interface ClusterOptions {
   readonly driveKind?: DriveKind;
   /** Size of each `loop` or `tmpfs` drive, default 1 GiB. */
   readonly driveBytes?: number;
+  /** Each drive gets a raw device of this size. Default: none, unless CFS_TEST_DEVICES is 1. */
+  readonly deviceBytes?: number;
   /** More flags for `cfs server start`. */
   readonly serverFlags?: readonly string[];
   /** Every new directory goes to another shard than its parent. Default: CFS_TEST_SHARDS, or as for users. */
@@ -137,9 +140,12 @@ export class Cluster implements AsyncDisposable {
   readonly port: number;
   readonly serverLog: string;
   readonly drives: TestDrive[] = [];
+  /** Those of `drives`, if they have any. */
+  readonly devices: TestDevice[] = [];
   readonly mounts: ClusterMount[] = [];
   readonly #janitor: Janitor;
-  readonly #serverFlags: readonly string[];
+  /** For the next start. */
+  serverFlags: readonly string[];
   readonly #shards: number | undefined;
   #server: ChildProcess | null = null;
   #isDestroyed = false;
@@ -148,7 +154,7 @@ export class Cluster implements AsyncDisposable {
     this.base = base;
     this.port = port;
     this.serverLog = join(base, "server.log");
-    this.#serverFlags = serverFlags;
+    this.serverFlags = serverFlags;
     this.#shards = shards;
     this.#janitor = new Janitor(base);
   }
@@ -160,8 +166,10 @@ export class Cluster implements AsyncDisposable {
     try {
       for (let index = 0; index < (options.drives ?? 6); index++) {
         cluster.drives.push(await TestDrive.make(base, `d${index + 1}`, options.driveKind ?? "directory", options.driveBytes ?? 1 << 30));
+        if (options.deviceBytes !== undefined || hasTestDevices())
+          cluster.devices.push(await TestDevice.make(join(base, `device${index + 1}.img`), options.deviceBytes));
       }
-      await cluster.startServer();
+      await cluster.startServer(undefined, cluster.devices);
       return cluster;
     } catch (reason) {
       const report = cluster.report();
@@ -191,10 +199,13 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Starts the server on `paths` (default: all drives). Resolves with the milliseconds from the start of the process until it serves. */
-  async startServer(paths: readonly string[] = this.drives.map(({ path }) => path)): Promise<number> {
+  async startServer(
+    paths: readonly string[] = this.drives.map(({ path }) => path),
+    newDevices: readonly TestDevice[] = [],
+  ): Promise<number> {
     if (this.isServerRunning) throw new Error("the server runs already");
-    const data = paths.flatMap((path) => ["--data", path]);
-    const args = programArguments(["server", "start", ...data, "--listen", this.address, ...keyFlags, ...this.#serverFlags]);
+    const data = [...paths.flatMap((path) => ["--data", path]), ...newDevices.flatMap(({ path }) => ["--device", path])];
+    const args = programArguments(["server", "start", ...data, "--listen", this.address, ...keyFlags, ...this.serverFlags]);
     const begin = performance.now();
     const child = startLogged(args, this.environment, this.serverLog);
     this.#server = child;

@@ -33,6 +33,7 @@ grep -F " $base/" /proc/mounts | grep -F ' ext4 ' | while read -r _ path _; do f
 stop
 unmount
 stop
+losetup --list --noheadings --output NAME,BACK-FILE 2>/dev/null | grep -F " $base/" | while read -r loop _; do losetup -d "$loop"; done 2>/dev/null
 for changes in /dev/shm/cfs-*/*.kept /dev/shm/cfs-*/*.changes; do
   if head -c 4096 "$changes" 2>/dev/null | grep -qaF "$base/"; then rm -f "$changes"; fi
 done

@@ -20,6 +20,7 @@ import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
 import { programArguments, run, startLogged, tail } from "./program.ts";
 import type { CommandResult } from "./program.ts";
+import { hasTestDevices, TestDevice } from "./test-device.ts";
 
 export interface NodeClusterOptions {
   /** Default: 3. */
@@ -52,6 +53,9 @@ export class TestNode {
   flags: readonly string[] = [];
   /** The arguments for Node that run cfs. Another release may take its place. */
   program: readonly string[] = programArguments([]);
+  /** Its drives get raw devices at its first start. */
+  hasDevices: boolean = hasTestDevices();
+  readonly devices: TestDevice[] = [];
   /** What the process has printed. */
   output = "";
   #child: ChildProcess | null = null;
@@ -80,6 +84,10 @@ export class TestNode {
   async run(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
     for (const path of this.data) await mkdir(path, { recursive: true });
     const data = this.data.flatMap((path) => ["--data", path]);
+    if (this.hasDevices && this.devices.length === 0) {
+      for (const path of this.data) this.devices.push(await TestDevice.make(`${path}.img`));
+      data.push(...this.devices.flatMap(({ path }) => ["--device", path]));
+    }
     const child = startLogged([...this.program, ...command, ...this.flags, ...data, "--listen", this.address], environment, this.logPath);
     this.#child = child;
     const { stdout } = child;

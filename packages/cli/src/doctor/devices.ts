@@ -1,0 +1,35 @@
+/**
+ * Whether raw devices can become those of drives, and how the servers reach those that they have.
+ */
+import type { Drive } from "@cfs/api";
+import { shownText } from "@cfs/core";
+import type { DeviceWish } from "../input/device-flags.ts";
+import { type Finding, fine, refusal, warning } from "./finding.ts";
+
+/** Before the set-up. `devices`: by the directories of their drives. */
+export async function newDeviceFindings(devices: ReadonlyMap<string, DeviceWish> = new Map()): Promise<Finding[]> {
+  const found: Finding[] = [];
+  for (const [folder, wish] of devices) {
+    try {
+      await (await import("@cfs/server")).checkDevice(folder, wish);
+      found.push(fine("device", `${wish.path} is empty, and nobody uses it`));
+    } catch (reason) {
+      found.push(refusal("device", reason, "a server does not start with it", "name another device"));
+    }
+  }
+  return found;
+}
+
+const useOf = (what: string, problem: string): string => (problem === "" ? `${what} in use` : `no ${what}: ${shownText(problem)}`);
+
+/** A drive without a device uses neither passthrough nor write streams. */
+export function deviceFindings(drives: readonly Pick<Drive, "node" | "path" | "device">[]): Finding[] {
+  return drives.flatMap(({ node, path, device }) => {
+    if (!device) return [];
+    const name = shownText(`${device.path} of ${path} on server ${node}`);
+    const ways = `${useOf("passthrough", device.passthroughProblem)}; ${useOf("write streams (FDP)", device.streamsProblem)}`;
+    if (device.canZero) return [fine("device.access", `${name}: ${ways}`)];
+    const [cost, next] = ["each byte is written twice", "give this disk a file system, and replace the drive by a directory there"];
+    return [fine("device.access", `${name}: ${ways}`), warning("device.zeros", `${name} cannot make zeros by itself`, cost, next)];
+  });
+}
