@@ -16,7 +16,7 @@ import { Containers, DeviceIo, Drive, lacksSpace, openPlain, RingIo, seededRando
 import { freePort, programArguments, TestDevice } from "@cfs/testkit";
 
 type Place = Awaited<ReturnType<Containers["store"]>>;
-type Kind = "device" | "ext4" | "xfs";
+type Kind = "device" | "ext4" | "ext4 with discard" | "xfs";
 
 const [part = "", folder = ""] = process.argv.slice(2);
 /** That of a segment of 2 MiB in 4+2, with its header. */
@@ -50,8 +50,8 @@ async function withDrive<T>(kind: Kind, device: TestDevice, work: (containers: C
   await using stack = new AsyncDisposableStack();
   const path = stack.adopt(mkdtempSync(`${device.image}-`), (made) => rmSync(made, { recursive: true }));
   if (kind !== "device") {
-    const make = kind === "ext4" ? "mkfs.ext4 -qF -O has_journal -E nodiscard,lazy_itable_init=0,lazy_journal_init=0" : "mkfs.xfs -qfK";
-    shell(`${make} "$1"; mount "$1" "$2"`, device.path, path);
+    const make = kind !== "xfs" ? "mkfs.ext4 -qF -O has_journal -E nodiscard,lazy_itable_init=0,lazy_journal_init=0" : "mkfs.xfs -qfK";
+    shell(`${make} "$1"; mount ${kind.endsWith("discard") ? "-o discard" : ""} "$1" "$2"`, device.path, path);
     stack.defer(() => void shell('umount "$1"', path));
   }
   const io = stack.use(new DeviceIo({ io: await RingIo.open(), clock, logger: silentLogger }));
@@ -105,7 +105,7 @@ async function costOf(containers: Containers, { pool }: DeviceIo): Promise<Recor
 
 async function cost(): Promise<void> {
   const hasXfs = /\bxfs\b/.test(readFileSync("/proc/filesystems", "utf8"));
-  const kinds: Kind[] = hasXfs ? ["device", "ext4", "xfs"] : ["device", "ext4"];
+  const kinds: Kind[] = ["device", "ext4", "ext4 with discard", ...(hasXfs ? (["xfs"] as const) : [])];
   const rounds = new Map(kinds.map((kind) => [kind, new Array<Record<string, Figures>>()]));
   await withDevice(4 * 2 ** 30, async (device) => {
     shell('losetup --direct-io=on "$1" 2>/dev/null || true', device.path);

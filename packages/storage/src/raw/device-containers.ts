@@ -189,7 +189,7 @@ export class DeviceContainers {
   /** Covers the writes, punches and cuts that have resolved. */
   sync(container: Container): Promise<void> {
     const { medium, space } = this.#parts;
-    return allEnded([medium.flushAlone(), space.tables.allStored("one", container.areas ?? [])]);
+    return allEnded([medium.flushWrites(), space.tables.allStored("one", container.areas ?? [])]);
   }
 
   /** Resolves with the bytes before the end of the container. Holes give zeros. */
@@ -206,11 +206,13 @@ export class DeviceContainers {
 
   /** Calls `move` with the places of a range. They get no other owner until it has ended. */
   async write(container: Container, begin: number, end: number, what: string, move: (pieces: Piece[]) => Promise<void>): Promise<void> {
-    for (;;) {
-      const pieces = piecesOf(container.extents, begin, end);
-      if (pieces.every(({ block }) => block !== hole)) return this.#transfer(container, [pieces], move);
+    let pieces = piecesOf(container.extents, begin, end);
+    while (pieces.some(({ block }) => block === hole)) {
       await this.allocate(container, begin, end, what);
+      pieces = piecesOf(container.extents, begin, end);
     }
+    await this.#transfer(container, [pieces], move);
+    this.#parts.medium.writtenCount++;
   }
 
   /** It must be called in the turn in which the places were looked up. */

@@ -6,7 +6,7 @@
  * free, and all requests that could know its old owner have ended.
  */
 import { assert, CfsError, Serial } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 import { blockBytes } from "../device/io.ts";
 import { blocksIn, gapsIn, listOf } from "./extents.ts";
 import type { Run } from "./extents.ts";
@@ -21,20 +21,32 @@ export interface Hold {
   readonly runs: readonly Run[];
 }
 
+export interface DeviceSpaceParts {
+  readonly clock: Pick<Clock, "after">;
+  readonly logger: Pick<Logger, "error">;
+}
+
+/** Frees of so long a time share the writes of their tables and their discards, unless somebody waits. */
+const gatherMs = 100;
+
 export class DeviceSpace {
   readonly tables: AreaTables;
   readonly lostAreas: Set<number> = new Set();
   readonly #medium: Medium;
   readonly #layout: Layout;
+  readonly #clock: DeviceSpaceParts["clock"];
   readonly #freeByArea: Uint32Array;
   readonly #holds = new Set<Hold>();
   readonly #releases = new Set<Promise<void>>();
   readonly #discards = new Serial();
-  #gathering: { readonly runs: Run[]; readonly discarded: Promise<void> } | null = null;
+  #batch: { readonly runs: Run[]; readonly discarded: Promise<void> } | null = null;
+  #gathered: PromiseWithResolvers<void> | null = null;
+  #cancelGathering: (() => void) | null = null;
   #freeBlocks = 0;
   #releasingBlocks = 0;
 
-  constructor(medium: Medium, layout: Layout, logger: Pick<Logger, "error">) {
+  constructor(medium: Medium, layout: Layout, { clock, logger }: DeviceSpaceParts) {
+    this.#clock = clock;
     this.#medium = medium;
     this.#layout = layout;
     this.#freeByArea = new Uint32Array(layout.areaCount);
@@ -158,7 +170,9 @@ export class DeviceSpace {
   }
 
   async #release(hold: Hold, requests: Promise<unknown>): Promise<void> {
-    // The changes of this turn share a round.
+    this.#gathered ??= Promise.withResolvers();
+    this.#cancelGathering ??= this.#clock.after(gatherMs, () => this.#endGathering());
+    await this.#gathered.promise;
     await requests;
     await this.tables.stored(hold.area, "both");
     if (hold.runs.length > 0) await this.#discard(hold.runs);
@@ -166,22 +180,29 @@ export class DeviceSpace {
     this.giveBack(hold);
   }
 
+  #endGathering(): void {
+    this.#cancelGathering?.();
+    this.#gathered?.resolve();
+    this.#gathered = this.#cancelGathering = null;
+  }
+
   /** A batch grows until the one before it has ended. */
   #discard(runs: readonly Run[]): Promise<void> {
-    if (this.#gathering === null) {
+    if (this.#batch === null) {
       const batch: Run[] = [];
       const discarded = this.#discards.run(() => {
-        this.#gathering = null;
+        this.#batch = null;
         return this.#medium.discard(batch);
       });
-      this.#gathering = { runs: batch, discarded };
+      this.#batch = { runs: batch, discarded };
     }
-    for (const run of runs) this.#gathering.runs.push(run);
-    return this.#gathering.discarded;
+    for (const run of runs) this.#batch.runs.push(run);
+    return this.#batch.discarded;
   }
 
   /** Resolves when all changes so far are stored, and their blocks free. It never rejects. */
   async released(): Promise<void> {
+    this.#endGathering();
     await Promise.all(this.#releases);
   }
 }

@@ -29,9 +29,12 @@ export class Medium implements BlockReader {
   /** Not the shared pool: callers hold its buffers while they wait for a table. */
   readonly #scratch = new BufferPool(pageMemory(bufferBytesMax), { sizeBytes: bufferBytesMax });
   readonly #requests = new ByteBudget(requestsMax);
-  readonly #flushes = new GroupSync(() => this.flushAlone());
+  readonly #flushes = new GroupSync(() => this.#flushNow());
   #failure: CfsError | null = null;
   #probeCount = 0;
+  /** The writes of containers that have ended, and how many of them a flush has covered. */
+  writtenCount = 0;
+  #flushedCount = 0;
 
   constructor(io: Io, file: IoFile) {
     this.io = io;
@@ -82,9 +85,16 @@ export class Medium implements BlockReader {
     });
   }
 
-  /** For users, who must not wait for a flush that is under way. */
-  flushAlone(): Promise<void> {
-    return this.#vital(() => this.io.syncData(this.file));
+  async #flushNow(): Promise<void> {
+    const { writtenCount } = this;
+    await this.#vital(() => this.io.syncData(this.file));
+    this.#flushedCount = Math.max(this.#flushedCount, writtenCount);
+  }
+
+  /** For the writes of containers. Users must not wait for a flush that is under way. */
+  async flushWrites(): Promise<void> {
+    this.mustBeSound();
+    if (this.#flushedCount < this.writtenCount) await this.#flushNow();
   }
 
   flush(): Promise<void> {

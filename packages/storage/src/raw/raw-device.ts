@@ -56,7 +56,7 @@ export class RawDevice {
     this.#layout = layout;
     this.isEncrypted = isEncrypted;
     this.medium = medium;
-    this.space = new DeviceSpace(medium, layout, parts.logger);
+    this.space = new DeviceSpace(medium, layout, parts);
     const onExtents = (key: number, extents: readonly number[]): void => {
       if (key % 2 === Number(isEncrypted)) this.#maps?.set(Math.floor(key / 2), extents);
     };

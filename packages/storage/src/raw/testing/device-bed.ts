@@ -41,6 +41,12 @@ export class DeviceBed {
   static async open({ areaCount = 4, shareBlocks = 66, random = seededRandom(1), schedule }: DeviceBedOptions = {}): Promise<DeviceBed> {
     const memory = new MemoryIo({ random, ...(schedule && { schedule }) });
     const host = new FileDevices(memory);
+    // Short pauses end in their turn, like requests, and long ones never.
+    const after = (ms: number, work: () => void): (() => void) => {
+      if (ms < 1000) (schedule ?? queueMicrotask)(work);
+      return () => undefined;
+    };
+    host.clock = { after };
     for (const path of ["/d", "/d/segments"]) await memory.makeDirectory(path);
     await memory.syncDirectory("/d");
     const bed = new DeviceBed(memory, host, await host.formatted("/dev0", areaCount, shareBlocks));

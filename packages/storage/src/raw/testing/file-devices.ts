@@ -1,6 +1,6 @@
 /** Block devices for tests: files of any Io, also in memory. */
 import { CfsError, silentLogger, systemClock } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 import type { DeviceName } from "../../device/identity.ts";
 import { blockBytes, openPlain } from "../../device/io.ts";
 import type { Io, IoFile } from "../../device/io.ts";
@@ -20,6 +20,7 @@ interface FileDevice {
 export class FileDevices implements BlockDevices {
   readonly byPath: Map<string, FileDevice> = new Map();
   readonly labels: Map<string, Label> = new Map();
+  clock: Pick<Clock, "after"> = systemClock();
   readonly #io: Io;
 
   constructor(io: Io) {
@@ -28,7 +29,7 @@ export class FileDevices implements BlockDevices {
 
   /** `io`: the one of these devices, or a filter over it. */
   filter(io: Io = this.#io, logger: Logger = silentLogger): DeviceIo {
-    return new DeviceIo({ io, host: this, clock: systemClock(), logger });
+    return new DeviceIo({ io, host: this, clock: this.clock, logger });
   }
 
   async #with<T>(path: string, work: (file: IoFile) => Promise<T>, direct = false): Promise<T> {
