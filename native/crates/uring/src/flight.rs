@@ -5,7 +5,10 @@
 //! An address of 0 or more is an offset into the arena's pool; a negative one, -1 - index, names a foreign view.
 //! Flags: 1 = the file is open with O_DIRECT.
 
+use std::sync::Arc;
+
 use crate::arena::Arena;
+use crate::lane::Lane;
 
 /// Words before the views.
 pub const HEADER_WORDS: usize = 7;
@@ -89,6 +92,8 @@ pub struct Flight {
     first: usize,
     done: u64,
     interruptions: u8,
+    lane: Option<Arc<Lane>>,
+    write_stream: u8,
 }
 
 // SAFETY: the addresses belong to memory that the submitter keeps until the slot is reported; only one thread at a time uses them.
@@ -107,6 +112,8 @@ impl Default for Flight {
             first: 0,
             done: 0,
             interruptions: 0,
+            lane: None,
+            write_stream: 0,
         }
     }
 }
@@ -144,6 +151,25 @@ impl Flight {
         &self.views[self.first..]
     }
 
+    pub(crate) fn lane(&self) -> Option<&Arc<Lane>> {
+        self.lane.as_ref()
+    }
+
+    pub(crate) fn set_lane(&mut self, lane: Option<Arc<Lane>>) {
+        self.write_stream = lane.as_ref().filter(|_| self.operation == Operation::Write).map_or(0, |lane| lane.write_stream());
+        self.lane = lane;
+    }
+
+    /// For the entry of a write. 0 is none, which all kernels take.
+    pub(crate) fn write_stream(&self) -> u8 {
+        self.write_stream
+    }
+
+    /// False after -EAGAIN, and after a part was moved.
+    pub(crate) fn is_first_attempt(&self) -> bool {
+        self.done == 0 && self.interruptions == 0
+    }
+
     /// Reads one request from the arena's words at `at`; returns where the next one begins.
     pub(crate) fn load(&mut self, arena: &Arena, at: usize, end: usize, foreign: &[ForeignView]) -> Result<usize, String> {
         if at + HEADER_WORDS > end {
@@ -172,6 +198,7 @@ impl Flight {
         if self.operation.moves_bytes() && (sum != self.length || sum == 0) {
             return Err(format!("views hold {sum} bytes and the request {}", self.length));
         }
+        self.set_lane(Lane::of(self.fd));
         self.active = true;
         Ok(next)
     }
@@ -183,6 +210,7 @@ impl Flight {
         own.extend(views.iter().map(|view| libc::iovec { iov_base: view.address.cast(), iov_len: view.length }));
         let length = views.iter().map(|view| view.length as u64).sum();
         *self = Self { active: true, operation, fd, offset, length, direct: true, views: own, ..Self::default() };
+        self.set_lane(Lane::of(fd));
     }
 
     /// Takes the result of one system call and says how the request stands.
@@ -191,8 +219,19 @@ impl Flight {
             self.interruptions += 1;
             return if self.interruptions < INTERRUPTIONS_MAX { Step::Again } else { Step::Finished(i64::from(result)) };
         }
+        if self.write_stream != 0 && (result == -libc::EINVAL || result == -libc::EOPNOTSUPP) {
+            self.write_stream = 0;
+            return Step::Again;
+        }
         if result < 0 || !self.operation.moves_bytes() {
             return Step::Finished(i64::from(result));
+        }
+        // A write that succeeds only without its stream shows that the stream was the cause.
+        if let Some(lane) = &self.lane
+            && self.operation == Operation::Write
+            && self.write_stream != lane.write_stream()
+        {
+            lane.give_up_write_stream();
         }
         let moved = u64::from(result.unsigned_abs());
         self.done += moved;
@@ -227,6 +266,7 @@ impl Flight {
 
     pub(crate) fn release(&mut self) {
         self.active = false;
+        self.lane = None;
         self.views.clear();
     }
 }

@@ -1,5 +1,7 @@
 //! The thread engine: the same requests as plain system calls on a few threads, for machines where io_uring is refused.
 //!
+//! Requests of a lane go to its block descriptor: no plain system call names a write stream.
+//!
 //! Invariant: a job's memory is used only between `flush` and the moment when its result is in `finished`. Dropping the
 //! pool waits for the jobs that run and for those that wait.
 
@@ -151,15 +153,7 @@ impl Engine for Pool {
 
     fn wait(&mut self) -> io::Result<()> {
         self.flush()?;
-        let mut poll = libc::pollfd { fd: self.poll_fd(), events: libc::POLLIN, revents: 0 };
-        // SAFETY: one entry, a local.
-        while unsafe { libc::poll(&raw mut poll, 1, -1) } < 0 {
-            let error = io::Error::last_os_error();
-            if error.raw_os_error() != Some(libc::EINTR) {
-                return Err(error);
-            }
-        }
-        Ok(())
+        self.shared.signal.wait()
     }
 }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 use io_uring::{EnterFlags, IoUring, cqueue, opcode, squeue, types};
 
 use crate::flight::{Flight, ForeignView, Operation, Step};
+use crate::passthrough::Passthrough;
 use crate::ring::set_up;
 use crate::signal::Signal;
 
@@ -31,6 +32,8 @@ const REMOVAL: u64 = 2;
 const POLLS: [(u64, u32); 2] = [(3, READABLE), (4, WRITABLE)];
 const FILE: u64 = 5;
 const RING_TOKEN: u64 = u64::MAX;
+/// The ring of `Passthrough` is watched like a socket.
+const PASSTHROUGH_TOKEN: u64 = u64::MAX >> KIND_BITS;
 /// `IORING_SEND_ZC_REPORT_USAGE`. A notification is then negative if the kernel has copied.
 const REPORT_USAGE: u16 = 1 << 3;
 
@@ -57,12 +60,13 @@ pub enum Sending {
     Released { was_copied: bool },
 }
 
-/// See the module. It must stay on the thread that made it. Tokens are below 2^61.
+/// See the module. It must stay on the thread that made it. Tokens are below 2^61 - 1.
 pub struct Reactor {
     ring: Option<IoUring>,
     /// With the signal of the ring. None: the ring watches the sockets.
     epoll: Option<(OwnedFd, Signal)>,
     flights: Box<[Flight]>,
+    passthrough: Passthrough,
     /// Transfers and sends whose memory the kernel may use, and opens and closes.
     borrowed_count: usize,
     queued: VecDeque<squeue::Entry>,
@@ -97,7 +101,8 @@ impl Reactor {
             epoll = Some((fd, signal));
         }
         let flights = (0..slots).map(|_| Flight::default()).collect();
-        Ok(Self { ring, epoll, flights, borrowed_count: 0, queued: VecDeque::new(), watched: BTreeMap::new() })
+        let passthrough = Passthrough::new(slots, None);
+        Ok(Self { ring, epoll, flights, passthrough, borrowed_count: 0, queued: VecDeque::new(), watched: BTreeMap::new() })
     }
 
     /// Whether it takes transfers and sends.
@@ -119,13 +124,9 @@ impl Reactor {
 
     fn queue_transfer(&mut self, slot: usize) {
         let flight = &self.flights[slot];
-        let (fd, offset) = (types::Fd(flight.fd), flight.offset());
-        let entry = match (flight.operation, flight.views()) {
-            (Operation::Read, [view]) => opcode::Read::new(fd, view.iov_base.cast(), view.iov_len as u32).offset(offset).build(),
-            (Operation::Read, views) => opcode::Readv::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
-            (_, views) => opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
-        };
-        self.queued.push_back(entry.user_data((slot as u64) << KIND_BITS | TRANSFER));
+        if !self.passthrough.start(slot as u32, flight) {
+            self.queued.push_back(transfer_entry(flight).user_data((slot as u64) << KIND_BITS | TRANSFER));
+        }
     }
 
     /// Queues an open in a free slot. Its result is the descriptor. Without `is_quick` a thread of
@@ -194,12 +195,17 @@ impl Reactor {
 
     /// Starts what is queued.
     pub fn submit(&mut self) -> io::Result<()> {
+        self.passthrough.flush()?;
         while self.fill() > 0 && self.enter(0, EnterFlags::empty(), None)? {}
         Ok(())
     }
 
     /// Starts what is queued, and appends what has happened. It can return early with nothing.
     pub fn wait(&mut self, timeout: Option<Duration>, wakes: &mut Vec<Wake>) -> io::Result<()> {
+        let timeout = if self.passthrough.flush()? { timeout } else { Some(Duration::ZERO) };
+        if let Some(fd) = self.passthrough.poll_fd() {
+            self.watch(PASSTHROUGH_TOKEN, fd, READABLE)?;
+        }
         if self.epoll.is_some() {
             self.wait_by_epoll(timeout, wakes)?;
         } else {
@@ -207,7 +213,15 @@ impl Reactor {
             self.enter(self.queued.is_empty().into(), EnterFlags::GETEVENTS | EnterFlags::NO_IOWAIT, timeout)?;
         }
         self.collect(wakes);
-        Ok(())
+        if self.passthrough.has_ring() { self.collect_commands(wakes) } else { Ok(()) }
+    }
+
+    fn collect_commands(&mut self, wakes: &mut Vec<Wake>) -> io::Result<()> {
+        wakes.retain(|wake| !matches!(wake, Wake::Ready { token: PASSTHROUGH_TOKEN, .. }));
+        let mut results = Vec::new();
+        let outcome = self.passthrough.collect(&mut results);
+        results.into_iter().for_each(|(slot, result)| self.advance(slot as usize, result, wakes));
+        outcome
     }
 
     fn wait_by_epoll(&mut self, timeout: Option<Duration>, wakes: &mut Vec<Wake>) -> io::Result<()> {
@@ -301,6 +315,17 @@ impl Reactor {
     #[must_use]
     pub fn is_borrowing(&self) -> bool {
         self.borrowed_count > 0
+    }
+}
+
+pub(crate) fn transfer_entry(flight: &Flight) -> squeue::Entry {
+    let (fd, offset) = (types::Fd(flight.fd), flight.offset());
+    match (flight.operation, flight.views()) {
+        (Operation::Read, [view]) => opcode::Read::new(fd, view.iov_base.cast(), view.iov_len as u32).offset(offset).build(),
+        (Operation::Read, views) => opcode::Readv::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
+        (_, views) => {
+            opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).write_stream(flight.write_stream()).build()
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use io_uring::{EnterFlags, IoUring, opcode, squeue, types};
 use crate::arena::Arena;
 use crate::engine::Engine;
 use crate::flight::{Flight, Operation};
+use crate::passthrough::Passthrough;
 use crate::signal::Signal;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +36,7 @@ pub struct Ring {
     mode: &'static str,
     signal: Signal,
     regions: Vec<Region>,
+    passthrough: Passthrough,
     arena: Arc<Arena>,
 }
 
@@ -52,7 +54,8 @@ impl Ring {
             Err(_) => Region::Refused,
         };
         let _ = arena.is_backed(0);
-        Ok(Self { ring, mode, signal, regions: vec![state; regions as usize], arena })
+        let passthrough = Passthrough::new(slots, Some(signal.fd()));
+        Ok(Self { ring, mode, signal, regions: vec![state; regions as usize], passthrough, arena })
     }
 
     /// The index of the registered buffer that contains the view, after registering it if need be.
@@ -67,10 +70,11 @@ impl Ring {
         (self.regions[region] == Region::Registered).then_some(region as u16)
     }
 
-    fn entry(&mut self, flight: &Flight) -> squeue::Entry {
+    pub(crate) fn entry(&mut self, flight: &Flight) -> squeue::Entry {
         let fd = types::Fd(flight.fd);
         let offset = flight.offset();
         let views = flight.views();
+        let stream = flight.write_stream();
         match flight.operation {
             Operation::Read => match views {
                 [view] => {
@@ -86,11 +90,11 @@ impl Ring {
                 [view] => {
                     let (base, length) = (view.iov_base.cast::<u8>().cast_const(), view.iov_len as u32);
                     match self.registered(view) {
-                        Some(index) => opcode::WriteFixed::new(fd, base, length, index).offset(offset).build(),
-                        None => opcode::Write::new(fd, base, length).offset(offset).build(),
+                        Some(index) => opcode::WriteFixed::new(fd, base, length, index).offset(offset).write_stream(stream).build(),
+                        None => opcode::Write::new(fd, base, length).offset(offset).write_stream(stream).build(),
                     }
                 }
-                _ => opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
+                _ => opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).write_stream(stream).build(),
             },
             Operation::Sync => opcode::Fsync::new(fd).build(),
             Operation::SyncData => opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build(),
@@ -154,6 +158,9 @@ impl Engine for Ring {
     }
 
     fn start(&mut self, slot: u32, flight: &Flight) {
+        if self.passthrough.start(slot, flight) {
+            return;
+        }
         let entry = self.entry(flight).user_data(u64::from(slot));
         // SAFETY: the entry's memory is kept by its flight until the completion was collected.
         let pushed = unsafe { self.ring.submission().push(&entry) };
@@ -161,6 +168,9 @@ impl Engine for Ring {
     }
 
     fn flush(&mut self) -> io::Result<()> {
+        if !self.passthrough.flush()? {
+            self.signal.raise();
+        }
         loop {
             let queued = self.ring.submission().len();
             if queued == 0 {
@@ -189,10 +199,14 @@ impl Engine for Ring {
             }
         }
         results.extend(self.ring.completion().map(|entry| (entry.user_data() as u32, entry.result())));
-        Ok(())
+        self.passthrough.collect(results)
     }
 
     fn wait(&mut self) -> io::Result<()> {
+        if self.passthrough.poll_fd().is_some() {
+            // Only the signal announces the results of both rings.
+            return self.flush().and_then(|()| self.signal.wait());
+        }
         let queued = self.ring.submission().len();
         self.enter(queued, 1, EnterFlags::GETEVENTS)
     }

@@ -30,6 +30,19 @@ impl Signal {
         unsafe { libc::write(self.fd(), (&raw const one).cast(), 8) };
     }
 
+    /// Waits until it is readable.
+    pub(crate) fn wait(&self) -> io::Result<()> {
+        let mut poll = libc::pollfd { fd: self.fd(), events: libc::POLLIN, revents: 0 };
+        // SAFETY: one entry, a local.
+        while unsafe { libc::poll(&raw mut poll, 1, -1) } < 0 {
+            let error = io::Error::last_os_error();
+            if error.raw_os_error() != Some(libc::EINTR) {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
     /// Makes it unreadable. Look for what it announced afterwards, not before.
     pub fn clear(&self) {
         let mut count = 0_u64;
