@@ -4,6 +4,7 @@ export { loadAddon } from "./binding.ts";
 
 export { openRing, ringCompletionWords, ringFlagDirect, ringHeaderWords, ringOperation, ringViewsMax, ringViewWords } from "./ring.ts";
 export type { Ring, RingEngine, RingOptions } from "./ring.ts";
+export { type DeviceLane, openDeviceLane } from "./device-lane.ts";
 // Between processes of one machine
 export { localConnect, localPeerUid, LocalListener, LocalStream } from "./local.ts";
 export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";

@@ -12,6 +12,7 @@ mod cache;
 mod clock;
 mod data;
 mod descriptor;
+mod device_lane;
 mod digest;
 mod drive;
 #[cfg(not(test))]
