@@ -224,6 +224,9 @@ describe.skipIf(reason !== null)("raw devices", () => {
       await operator.write("one", 20);
       const { drives } = await operator.settled();
       expect(drives.map((drive) => drive.device?.canZero)).toEqual([true, true, true, true]);
+      const { stdout } = await cluster.cfs(["doctor", "--server", operator.node(1).address]);
+      expect(stdout).toMatch(new RegExp(`${device.path} of ${dir} on server 2: no passthrough: .*NVMe.*; no write streams`));
+      expect(await operator.metrics(await cluster.serving())).toContain(`device="${device.path}",passthrough="false",streams="false"} 1`);
       await operator.node(3).end("SIGKILL");
       await operator.write("two", 5);
       await operator.compare();

@@ -50,7 +50,7 @@ async function withDrive<T>(kind: Kind, device: TestDevice, work: (containers: C
   await using stack = new AsyncDisposableStack();
   const path = stack.adopt(mkdtempSync(`${device.image}-`), (made) => rmSync(made, { recursive: true }));
   if (kind !== "device") {
-    const make = kind !== "xfs" ? "mkfs.ext4 -qF -O has_journal -E nodiscard,lazy_itable_init=0,lazy_journal_init=0" : "mkfs.xfs -qfK";
+    const make = kind !== "xfs" ? "mkfs.ext4 -qF -m 0 -O has_journal -E nodiscard,lazy_itable_init=0,lazy_journal_init=0" : "mkfs.xfs -qfK";
     shell(`${make} "$1"; mount ${kind.endsWith("discard") ? "-o discard" : ""} "$1" "$2"`, device.path, path);
     stack.defer(() => void shell('umount "$1"', path));
   }
@@ -128,7 +128,7 @@ async function cost(): Promise<void> {
 }
 
 async function age(): Promise<void> {
-  const sizeBytes = 2 * 2 ** 30;
+  const sizeBytes = 4 * 2 ** 30;
   const overwrite = async (containers: Containers, { pool }: DeviceIo): Promise<void> => {
     const [bytes, live] = [randomFillSync(pool.take(1 << 20)), new Array<Place & { readonly sizeBytes: number }>()];
     let [liveBytes, term] = [0, 1];
@@ -158,7 +158,10 @@ async function age(): Promise<void> {
     }
     console.log(`fragments fill ${(liveBytes / sizeBytes).toFixed(3)} of the device`);
   };
-  await withDevice(sizeBytes, (device) => withDrive("device", device, overwrite));
+  for (const kind of ["device", "ext4"] as const) {
+    console.log(kind);
+    await withDevice(sizeBytes, (device) => withDrive(kind, device, overwrite));
+  }
 }
 
 /** Resolves with the ms until it serves. */

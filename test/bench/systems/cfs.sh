@@ -6,6 +6,7 @@
 # ENCRYPTED=1: all drives are encrypted. UNSUPERVISED=1: mounts have no supervisor.
 # CONTAINED=1: each mount has a process namespace, and so cannot see its callers.
 # MEMORY_MIB=N: the kernel limits each server to that. The verb `lose` destroys the third drive.
+# LOOPS=1: each drive is ext4, with a journal, on a loop device. DEVICES=1: it also has a raw loop device.
 # METRICS=1: each of six servers has its metrics on port 9480.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
@@ -36,17 +37,33 @@ mount_it() {
   return 1
 }
 snapshot() { admin snapshot create / --name "$1" >/dev/null || exit 1; }
+# The flags for these drives, which are new.
+new_drives() {
+  for n; do
+    echo --data "$DIR/d$n"
+    [ -n "${LOOPS:-}${DEVICES:-}" ] || continue
+    truncate -s 16G "$DIR/folder$n.img" "$DIR/device$n.img"
+    mkfs.ext4 -q -O has_journal -E lazy_itable_init=0,lazy_journal_init=0 "$DIR/folder$n.img" >&2
+    mount "$(losetup --find --show --direct-io=on "$DIR/folder$n.img")" "$DIR/d$n"
+    [ -z "${DEVICES:-}" ] || echo --device "$(losetup --find --show --direct-io=on "$DIR/device$n.img")"
+  done
+}
+drop_loops() {
+  for image in "$DIR"/{folder,device}*.img; do
+    for loop in $(losetup --noheadings --output NAME --associated "$image"); do umount -q "$loop"; losetup -d "$loop"; done
+  done
+}
 case $1 in
 start)
   for n in $(seq $((NODES > 6 ? NODES : 6))); do mkdir -p "$DIR/d$n"; done
   [ -z "${ENCRYPTED:-}" ] || head -c 32 /dev/urandom | base64 >"$HOME/drive.key"
   if [ "$NODES" = 1 ]; then
-    serve 1 start $(printf -- "--data $DIR/d%s " 1 2 3 4 5 6) --listen "$address"; wait_for '4+2'
+    serve 1 start $(new_drives 1 2 3 4 5 6) --listen "$address"; wait_for '4+2'
   else
-    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address" ${METRICS:+--http 10.77.0.1:9480}; wait_for '^cluster'
+    serve 1 init $(new_drives 1) --listen "$address" --advertise "$address" ${METRICS:+--http 10.77.0.1:9480}; wait_for '^cluster'
     for n in $(seq 2 "$NODES"); do
       token=$(admin token create --node | grep -o 'cfs-node-[A-Za-z0-9_-]*' | head -1)
-      serve "$n" join --token "$token" --data "$DIR/d$n" --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400" ${METRICS:+--http "10.77.0.$n:9480"}
+      serve "$n" join --token "$token" $(new_drives "$n") --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400" ${METRICS:+--http "10.77.0.$n:9480"}
     done
     wait_for 'may fail now.*2 servers'; sleep 5
   fi
@@ -58,5 +75,5 @@ remount) inside "$cfs" umount "$MNT" >/dev/null; [ -z "${SNAPSHOTS:-}" ] || snap
 lose)
   kill_server $((NODES == 1 ? 1 : 3)); rm -r "$DIR/d3"
   [ "$NODES" != 1 ] || { serve 1 start --degraded $(printf -- "--data $DIR/d%s " 1 2 4 5 6) --listen "$address"; wait_for '3+2'; } ;;
-stop) stop_all; [ -z "${MEMORY_MIB:-}" ] || rmdir "$groups".* ;;
+stop) stop_all; drop_loops; [ -z "${MEMORY_MIB:-}" ] || rmdir "$groups".* ;;
 esac

@@ -56,8 +56,9 @@ export async function openPath(
   return named(`open ${path}${options.direct ? " with O_DIRECT" : ""}`, async () => {
     const fd = await openAnyhow(path, options);
     try {
-      const { size, blocks, dev } = await statDescriptor(fd);
-      return { fd, sizeBytes: size, allocatedBytes: blocks * 512, device: dev };
+      const { size, blocks, dev, rdev } = await statDescriptor(fd);
+      // All block devices lie in one file system, but each can hang by itself.
+      return { fd, sizeBytes: size, allocatedBytes: blocks * 512, device: rdev || dev };
     } catch (reason) {
       await closeDescriptor(fd);
       throw reason;

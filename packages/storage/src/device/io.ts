@@ -13,7 +13,7 @@
  * they must not be changed, given back or transferred before. Every failure is a CfsError that names path, offset and length.
  */
 import { assert } from "@cfs/core";
-import type { ContainerCipher, DeviceMaps, HeldFragment, SectorCipher } from "@cfs/native";
+import type { ContainerCipher, DeviceLane, DeviceMaps, HeldFragment, SectorCipher } from "@cfs/native";
 
 import type { BufferPool } from "./buffer-pool.ts";
 import type { Devices } from "./devices.ts";
@@ -59,6 +59,13 @@ export interface IoFile {
   lend?(borrow: Borrower): void;
 }
 
+/** A second descriptor of a block device, whose reads and writes take the best way to it. */
+export interface IoLane {
+  /** It is closed like any other. */
+  readonly file: IoFile;
+  readonly problems: Pick<DeviceLane, "passthroughProblem" | "streamsProblem">;
+}
+
 export type IoKind = "io_uring" | "threads" | "memory";
 
 export interface Io {
@@ -71,6 +78,8 @@ export interface Io {
   readonly devices?: Devices | undefined;
 
   open(path: string, options: OpenOptions): Promise<IoFile>;
+  /** For data of one lifetime. Missing where a file has no descriptor, and above the filter for raw devices. */
+  openLane?(device: IoFile, lifetime: "newData" | "oldData"): Promise<IoLane>;
   /** Fills `target` from `offsetBytes`; resolves with the bytes read, fewer only at the end of the file. */
   read(file: IoFile, target: Uint8Array, offsetBytes: number): Promise<number>;
   /** Writes all views, one after the other, from `offsetBytes`; resolves when all of it is written. After an error any part may be. */

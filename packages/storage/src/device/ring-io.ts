@@ -13,6 +13,7 @@ import {
   descriptorCalls,
   HeldFragment,
   isPageMemory,
+  openDeviceLane,
   openRing,
   ringCompletionWords,
   ringFlagDirect,
@@ -27,7 +28,7 @@ import { BufferPool } from "./buffer-pool.ts";
 import * as controlPlane from "./control-plane.ts";
 import { DeviceTurns } from "./device-turns.ts";
 import { blockBytes, lengthOf, transferBytesMax, writeHints } from "./io.ts";
-import type { Io, IoFile, OpenOptions } from "./io.ts";
+import type { Io, IoFile, IoLane, OpenOptions } from "./io.ts";
 
 export interface RingIoOptions {
   /** "automatic" (default) takes io_uring and falls back to threads; the others insist. */
@@ -63,6 +64,8 @@ class RingFile implements IoFile {
   closed: Promise<void> | null = null;
   /** Resolves when the borrower has no request on it any more. */
   recall: (() => Promise<void>) | null = null;
+  /** Of a lane: the next file with this descriptor must not lead to its device. */
+  forget: (() => void) | null = null;
 
   constructor(path: string, opened: { fd: number; sizeBytes: number; allocatedBytes: number; device: number }, options: OpenOptions) {
     this.path = path;
@@ -154,6 +157,17 @@ export class RingIo implements Io {
     if (options.lifetime !== undefined) descriptorCalls().fdSetWriteHint(file.fd, writeHints[options.lifetime]);
     this.#files.add(file);
     return file;
+  }
+
+  async openLane(device: IoFile, lifetime: "newData" | "oldData"): Promise<IoLane> {
+    const own = this.#own(device, "open a lane of");
+    const lane = await openDeviceLane(own.fd, lifetime === "newData" ? 0 : 1, this.kind === "io_uring");
+    const file = new RingFile(own.path, { fd: lane.fd, sizeBytes: own.sizeBytes, allocatedBytes: 0, device: own.device }, own.options);
+    file.forget = () => lane.forget();
+    this.#files.add(file);
+    if (this.#closing !== null) await this.#closeWhenIdle(file);
+    this.#checkOpen(`open a lane of ${own.path}`);
+    return { file, problems: lane };
   }
 
   read(file: IoFile, target: Uint8Array, offsetBytes: number): Promise<number> {
@@ -255,6 +269,7 @@ export class RingIo implements Io {
       if (file.recall !== null) await file.recall();
       if (file.requestCount > 0) await new Promise<void>((resolve) => (file.onIdle = resolve));
       file.state = "closed";
+      file.forget?.();
       try {
         await controlPlane.closePath(file.path, file.fd);
       } finally {

@@ -199,7 +199,7 @@ export class DeviceContainers {
     await this.#transfer(container, piecesOf(container.extents, begin, end), async ({ logical, block, count }) => {
       const part = target.subarray((logical - begin) * blockBytes, (logical - begin + count) * blockBytes);
       if (block === hole) part.fill(0);
-      else if ((await medium.io.read(medium.file, part, block * blockBytes)) < part.length) throw medium.endsEarly(block);
+      else if ((await medium.io.read(medium.lanes.newData.file, part, block * blockBytes)) < part.length) throw medium.endsEarly(block);
     });
     return (end - begin) * blockBytes;
   }

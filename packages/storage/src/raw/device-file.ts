@@ -66,6 +66,10 @@ export class DeviceFile implements IoFile {
     }
   }
 
+  get #lane(): IoFile {
+    return this.#parts.device.medium.lanes[this.options.lifetime === "oldData" ? "oldData" : "newData"].file;
+  }
+
   #mustBeDirect(views: readonly Uint8Array[], offsetBytes: number): void {
     assert(offsetBytes % blockBytes === 0, "a direct request begins at a block");
     for (const { buffer, byteOffset, length } of views) {
@@ -87,7 +91,7 @@ export class DeviceFile implements IoFile {
   write(views: readonly Uint8Array[], offsetBytes: number): Promise<void> {
     const { medium } = this.#parts.device;
     const writeOne = ({ logical, block, count }: Piece): Promise<void> =>
-      medium.io.write(medium.file, cutViews(views, logical * blockBytes - offsetBytes, count * blockBytes), block * blockBytes);
+      medium.io.write(this.#lane, cutViews(views, logical * blockBytes - offsetBytes, count * blockBytes), block * blockBytes);
     return this.#write(views, offsetBytes, lengthOf(views), (pieces) => allEnded(pieces.map(writeOne)));
   }
 
@@ -95,7 +99,7 @@ export class DeviceFile implements IoFile {
     const { medium } = this.#parts.device;
     return this.#write([], offsetBytes, lengthOf(fragments), (pieces) => {
       const places = pieces.flatMap(({ block, count }) => [block * blockBytes, count * blockBytes]);
-      return writeHeld(medium.io, medium.file, fragments, offsetBytes, encryption, places);
+      return writeHeld(medium.io, this.#lane, fragments, offsetBytes, encryption, places);
     });
   }
 

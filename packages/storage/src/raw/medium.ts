@@ -4,11 +4,11 @@
  * Invariant: after a failed flush or a failed write of a table, nobody knows what the device has.
  * So each later change fails too, until the device is opened again.
  */
-import { CfsError, inParallel } from "@cfs/core";
+import { allEnded, CfsError, inParallel } from "@cfs/core";
 import { pageMemory } from "@cfs/native";
 import { bufferBytesMax, BufferPool } from "../device/buffer-pool.ts";
 import { blockBytes } from "../device/io.ts";
-import type { Io, IoFile } from "../device/io.ts";
+import type { Io, IoFile, IoLane } from "../device/io.ts";
 import { ByteBudget } from "../segment/byte-budget.ts";
 import { GroupSync } from "../segment/group-sync.ts";
 import { joinRuns } from "./extents.ts";
@@ -24,6 +24,8 @@ let zeros: Uint8Array | undefined;
 export class Medium implements BlockReader {
   readonly io: Io;
   readonly file: IoFile;
+  /** For the bytes of containers, by their lifetime. */
+  readonly lanes: Record<"newData" | "oldData", IoLane>;
   /** False: the device cannot make zeros by itself, so they are written. */
   canZero = true;
   /** Not the shared pool: callers hold its buffers while they wait for a table. */
@@ -39,6 +41,18 @@ export class Medium implements BlockReader {
   constructor(io: Io, file: IoFile) {
     this.io = io;
     this.file = file;
+    const plain = { file, problems: { passthroughProblem: "it has no descriptor", streamsProblem: "it has no descriptor" } };
+    this.lanes = { newData: plain, oldData: plain };
+  }
+
+  async openLanes(): Promise<void> {
+    for (const lifetime of ["newData", "oldData"] as const)
+      this.lanes[lifetime] = (await this.io.openLane?.(this.file, lifetime)) ?? this.lanes[lifetime];
+  }
+
+  /** It waits for the requests. */
+  close(): Promise<void> {
+    return allEnded([...new Set([this.lanes.newData.file, this.lanes.oldData.file, this.file])].map((file) => this.io.close(file)));
   }
 
   mustBeSound(): void {

@@ -48,8 +48,8 @@ export class RawDevice {
   #maps: DeviceMaps | null = null;
   #fd: number | null = null;
 
-  private constructor(parts: RawDeviceParts, file: IoFile, device: BlockDevice, label: Label, isEncrypted: boolean) {
-    const [medium, layout] = [new Medium(parts.io, file), new Layout(label, crc32c)];
+  private constructor(parts: RawDeviceParts, medium: Medium, device: BlockDevice, label: Label, isEncrypted: boolean) {
+    const layout = new Layout(label, crc32c);
     this.#parts = parts;
     this.#device = device;
     this.#label = label;
@@ -62,7 +62,7 @@ export class RawDevice {
     };
     this.containers = new DeviceContainers({ medium, layout, space: this.space, onExtents });
     // Each loan to the threads ends with its folder, and that is closed before the device.
-    file.lend?.((fd) => {
+    medium.lanes.newData.file.lend?.((fd) => {
       this.#fd = fd;
       return () => Promise.resolve();
     });
@@ -77,17 +77,19 @@ export class RawDevice {
     const file = await claimPatiently(parts, device).catch((reason: unknown) => {
       throw CfsError.from(reason).code === "BUSY" ? refused(CfsError.from(reason).text) : reason;
     });
+    const medium = new Medium(parts.io, file);
     try {
       // Many programs overwrite only one end, or neither label.
       const signatures = await parts.host.signaturesOn(device);
       if (signatures.length > 0) throw refused(`another program has put ${signatures.join(", and ")} on it`);
-      const raw = new RawDevice(parts, file, device, label, isEncrypted);
+      await medium.openLanes();
+      const raw = new RawDevice(parts, medium, device, label, isEncrypted);
       await raw.#restoreLabels();
       await raw.medium.probe();
       await raw.space.tables.open();
       return raw;
     } catch (reason) {
-      await parts.io.close(file);
+      await medium.close();
       throw reason;
     }
   }
@@ -126,7 +128,7 @@ export class RawDevice {
 
   get facts(): DeviceFacts {
     const { areaCount, areaBlocks } = this.#layout;
-    const { path, number } = this.#device;
+    const [{ path, number }, { newData, oldData }] = [this.#device, this.medium.lanes];
     return {
       path,
       number,
@@ -134,8 +136,8 @@ export class RawDevice {
       freeBytes: this.space.freeBlocks * blockBytes,
       lostBytes: this.space.lostAreas.size * areaBlocks * blockBytes,
       canZero: this.medium.canZero,
-      passthroughProblem: "this release does not use it",
-      streamsProblem: "this release does not use them",
+      passthroughProblem: newData.problems.passthroughProblem ?? oldData.problems.passthroughProblem ?? "",
+      streamsProblem: newData.problems.streamsProblem ?? oldData.problems.streamsProblem ?? "",
     };
   }
 
@@ -155,7 +157,7 @@ export class RawDevice {
   /** All its files are closed. */
   async close(): Promise<void> {
     await this.space.released();
-    await this.#parts.io.close(this.medium.file);
+    await this.medium.close();
   }
 }
 
