@@ -2,7 +2,8 @@
  * Measures the longest stall of a program when a server is killed or stopped on purpose, beside
  * another release: `node --conditions=cfs-source stalls.ts OTHER_CFS [SERVERS [ROUNDS]]`, as root.
  *
- * A release without maintenance stops its server with SIGTERM alone.
+ * A release without maintenance stops its server with SIGTERM alone. If OTHER_CFS is the program of
+ * this checkout, there is no comparison.
  */
 import { readFileSync } from "node:fs";
 import { mkdir, open } from "node:fs/promises";
@@ -98,9 +99,12 @@ function median(values: readonly number[] = []): number {
 }
 
 if (other === undefined) throw new Error("name the program `cfs` in the checkout of another release");
-const [own, base] = [await measure(resolve(import.meta.dirname, "../../..")), await measure(dirname(resolve(other)))];
+const [ownCheckout, otherCheckout] = [resolve(import.meta.dirname, "../../.."), dirname(resolve(other))];
+const own = await measure(ownCheckout);
+const base = otherCheckout === ownCheckout ? null : await measure(otherCheckout);
 for (const [name, values] of own) {
-  const against = (key: string): string => `${(median(values) / median(base.get(key))).toFixed(2)} of ${median(base.get(key))} ms`;
+  const against = (key: string): string => `${(median(values) / median(base?.get(key))).toFixed(2)} of ${median(base?.get(key))} ms`;
   const ofKill = name.startsWith("planned") ? `; ${against(name.replace("planned", "killed"))} for a kill` : "";
-  process.stdout.write(`${name}: ${median(values)} ms, ${against(name)}${ofKill}\n`);
+  const comparison = base === null ? "" : `, ${against(name)}${ofKill}`;
+  process.stdout.write(`${name}: ${median(values)} ms, longest ${Math.max(...values).toFixed(0)} ms${comparison}\n`);
 }
