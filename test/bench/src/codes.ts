@@ -51,18 +51,26 @@ for (const code of codes) {
 }
 
 const figures = new Map<string, number[]>();
-const note = (key: string, value = 0): unknown => figures.set(key, [...(figures.get(key) ?? []), value]);
+const longestMs = new Map<string, number>();
+
+function note(key: string, result: Record<string, number>, unit: string): void {
+  figures.set(key, [...(figures.get(key) ?? []), result[unit] ?? 0]);
+  longestMs.set(key, Math.max(longestMs.get(key) ?? 0, result["maxms"] ?? 0));
+}
+
 for (let round = 0; round < roundCount; round++) {
   for (const code of round % 2 === 0 ? codes : codes.toReversed()) {
     await mount.umount();
     mount = await cluster.mount();
-    note(`large reads, MB/s ${code}`, step("read-back", join(mount.path, code, "large"))["MBps"]);
-    note(`random reads, per s ${code}`, step("random-reads", join(mount.path, code, "large"), "2", "16")["iops"]);
+    const path = join(mount.path, code, "large");
+    note(`large reads, MB/s ${code}`, step("read-back", path), "MBps");
+    note(`random reads, per s ${code}`, step("random-reads", path, "2", "16"), "iops");
   }
 }
 for (const name of ["large reads, MB/s", "random reads, per s"]) {
   const [wide = 0, narrow = 0] = codes.map((code) => figures.get(`${name} ${code}`)?.toSorted((a, b) => a - b)[roundCount >> 1]);
-  console.log(`${name}: ${wide} in 8+2, ${narrow} in 4+2, ratio ${(wide / narrow).toFixed(2)}`);
+  const longest = codes.map((code) => longestMs.get(`${name} ${code}`)).join(" and ");
+  console.log(`${name}: ${wide} in 8+2, ${narrow} in 4+2, ratio ${(wide / narrow).toFixed(2)}, longest calls ${longest} ms`);
 }
 
 const stateBefore = usedBytes("state");

@@ -41,6 +41,10 @@ function percentile(times: readonly number[], share: number): number {
   return times.toSorted((one, other) => one - other)[Math.floor(share * times.length)] ?? Number.NaN;
 }
 
+function longestCalls(...sides: readonly (readonly number[])[]): string {
+  return `longest calls ${sides.map((times) => times.reduce((one, other) => Math.max(one, other), 0).toFixed(1)).join(" and ")} ms`;
+}
+
 function serverOf(cluster: NodeCluster): string {
   return cluster.nodes[0]?.address ?? "";
 }
@@ -57,19 +61,21 @@ async function compareSyncs(mixedPath: string): Promise<void> {
   await using flash = await NodeCluster.start(shape);
   await using onFlash = await open(join(await mountWith(flash, 0), "synced"), "w");
   await using onMixed = await open(join(mixedPath, "synced"), "w");
-  const rate = ({ fd }: { readonly fd: number }): number => {
+  const turn = ({ fd }: { readonly fd: number }): number[] => {
     const write = (): void => {
       writeSync(fd, block);
       fsyncSync(fd);
     };
-    return 2 * timesMs(500, write).length;
+    return timesMs(500, write);
   };
   // They take turns, so that other load meets both. The first rounds warm up.
-  const rounds = Array.from({ length: seconds + 3 }, () => [rate(onMixed), rate(onFlash)] as const).slice(3);
-  const [mixedRates, flashRates] = [rounds.map(([one]) => one), rounds.map(([, other]) => other)];
-  const [mixed, base] = [percentile(mixedRates, 0.5), percentile(flashRates, 0.5)];
+  const rounds = Array.from({ length: seconds + 3 }, () => [turn(onMixed), turn(onFlash)] as const).slice(3);
+  const [mixedTurns, flashTurns] = [rounds.map(([one]) => one), rounds.map(([, other]) => other)];
+  const rateOf = ({ length }: readonly number[]): number => 2 * length;
+  const [mixed, base] = [percentile(mixedTurns.map(rateOf), 0.5), percentile(flashTurns.map(rateOf), 0.5)];
   process.stdout.write(
-    `writes with fsync: ${(mixed / base).toFixed(2)} of SSDs only (goal: 0.9 or more); ${mixed} and ${base} in a second\n`,
+    `writes with fsync: ${(mixed / base).toFixed(2)} of SSDs only (goal: 0.9 or more); ${mixed} and ${base} in a second; ` +
+      `${longestCalls(mixedTurns.flat(), flashTurns.flat())}\n`,
   );
 }
 
@@ -102,7 +108,8 @@ async function compareReads(cluster: NodeCluster, root: string): Promise<void> {
   const [movingMs, restingMs] = [percentile(rounds.flat(), 0.99), percentile(resting, 0.99)];
   process.stdout.write(
     `99th percentile of reads: ${(movingMs / restingMs).toFixed(2)} times that at rest (goal: at most 2); ` +
-      `${movingMs.toFixed(1)} and ${restingMs.toFixed(1)} ms, while ${rate.toFixed(1)} MiB/s moved for ${rounds.length} s\n`,
+      `${movingMs.toFixed(1)} and ${restingMs.toFixed(1)} ms, while ${rate.toFixed(1)} MiB/s moved for ${rounds.length} s; ` +
+      `${longestCalls(rounds.flat(), resting)}\n`,
   );
 }
 

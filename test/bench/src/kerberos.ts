@@ -24,8 +24,13 @@ const depthMax = 8;
 const roundCount = 5;
 const ports = { cfs: 12_049, ganesha: 2049 };
 
-/** Returns a function that reads for a time with so many calls at once, and gives MiB/s. */
-async function readerOf(client: GssClient, data: Buffer): Promise<(depth: number, seconds: number) => Promise<number>> {
+interface Turn {
+  readonly mibPerSec: number;
+  readonly longestMs: number;
+}
+
+/** Returns a function that reads for a time with so many calls at once. */
+async function readerOf(client: GssClient, data: Buffer): Promise<(depth: number, seconds: number) => Promise<Turn>> {
   await client.login(await offerTicket(`nfs@${hostname()}`, {}));
   const { reply } = await compound(client, [op.exchangeId, 1n, "benchmark", 0, 0, 0]);
   const fore = [0, 2 * readBytes, 2 * readBytes, 8192, 8, depthMax, 0];
@@ -45,20 +50,22 @@ async function readerOf(client: GssClient, data: Buffer): Promise<(depth: number
   const handle = found.reply.string();
   return async (depth, seconds) => {
     const beganMs = performance.now();
-    let count = 0;
+    let [count, longestMs] = [0, 0];
     const read = async (slot: (typeof slots)[number]): Promise<void> => {
       while (performance.now() - beganMs < 1000 * seconds) {
         const [isChecked, at] = [count % 32 === 0, (count++ % readCount) * readBytes];
         const head = ["", 1, 3, op.sequence, id, ++slot.number, slot.index, depthMax - 1, 0, op.putHandle, handle];
         const message = await client.message([programs.nfs, 4, 1], encode(...head, op.read, 0n, 0n, BigInt(at), readBytes));
+        const sentMs = performance.now();
         const bytes = isChecked ? (await client.send(message)).rest : await client.exchange(message);
+        longestMs = Math.max(longestMs, performance.now() - sentMs);
         if (bytes.length < readBytes || (isChecked && !bytes.subarray(-readBytes).equals(data.subarray(at, at + readBytes))))
           throw new Error(`a read has returned ${bytes.length} wrong bytes`);
         client.pool.give(bytes);
       }
     };
     await Promise.all(slots.slice(0, depth).map(read));
-    return count / ((performance.now() - beganMs) / 1000);
+    return { mibPerSec: count / ((performance.now() - beganMs) / 1000), longestMs };
   };
 }
 
@@ -68,12 +75,13 @@ async function measure(seconds: number, path: string): Promise<void> {
   const data = readFileSync(path);
   const readers = [await readerOf(own, data), await readerOf(other, data)];
   for (const depth of [depthMax, 1]) {
-    const rates: number[][] = [[], []];
+    const turns: Turn[][] = [[], []];
     for (let round = 0; round < roundCount; round++)
-      for (const [index, read] of readers.entries()) rates[index]?.push(await read(depth, seconds));
-    const [cfs = 0, ganesha = 0] = rates.map((all) => all.toSorted((a, b) => a - b)[roundCount >> 1]);
+      for (const [index, read] of readers.entries()) turns[index]?.push(await read(depth, seconds));
+    const [cfs = 0, ganesha = 0] = turns.map((all) => all.map(({ mibPerSec }) => mibPerSec).toSorted((a, b) => a - b)[roundCount >> 1]);
+    const longest = turns.map((all) => Math.max(...all.map(({ longestMs }) => longestMs)).toFixed(1)).join(" and ");
     const figures = `cfs ${cfs.toFixed(0)} MiB/s, Ganesha ${ganesha.toFixed(0)} MiB/s, ratio ${(cfs / ganesha).toFixed(2)}`;
-    process.stdout.write(`krb5p, ${depth} reads of 1 MiB at once: ${figures}, load ${loadavg()[0]}\n`);
+    process.stdout.write(`krb5p, ${depth} reads of 1 MiB at once: ${figures}, longest calls ${longest} ms, load ${loadavg()[0]}\n`);
   }
 }
 

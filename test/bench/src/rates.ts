@@ -33,8 +33,8 @@ async function flood(
   return (await Promise.all([measure(), repeat()]))[0];
 }
 
-/** Of a write of 4 KiB with its sync. */
-async function percentile99Ms(path: string): Promise<number> {
+/** The 99th percentile and the longest time of a write of 4 KiB with its sync. */
+async function slowestMs(path: string): Promise<readonly [number, number]> {
   await using file = await open(path, "w");
   const timesMs: number[] = [];
   for (const endMs = performance.now() + stepMs; performance.now() < endMs; await setTimeout(2)) {
@@ -43,7 +43,8 @@ async function percentile99Ms(path: string): Promise<number> {
     await file.datasync();
     timesMs.push(performance.now() - beginMs);
   }
-  return timesMs.sort((one, other) => one - other)[Math.floor(timesMs.length * 0.99)] ?? 0;
+  timesMs.sort((one, other) => one - other);
+  return [timesMs[Math.floor(timesMs.length * 0.99)] ?? 0, timesMs.at(-1) ?? 0];
 }
 
 function print(what: string, value: number, base: number): void {
@@ -78,10 +79,10 @@ async function compare(): Promise<void> {
   );
   await admin(`rate set ${large} --rate ${limitMib}M`);
 
-  const probe = (): Promise<number> => percentile99Ms(join(small, "small/probe"));
+  const probe = (): Promise<readonly [number, number]> => slowestMs(join(small, "small/probe"));
   await probe();
   const aloneMs = await probe();
-  let besideMs = 0;
+  let besideMs: readonly [number, number] = [0, 0];
   await using target = await open(join(large, "large/target"), "w");
   const written = await flood(
     () => target.write(block),
@@ -89,7 +90,8 @@ async function compare(): Promise<void> {
   );
   await target.sync();
   print("MiB/s written", written, limitMib);
-  print("99th percentile in ms, beside and alone", besideMs, aloneMs);
+  print("99th percentile in ms, beside and alone", besideMs[0], aloneMs[0]);
+  print("longest call in ms, beside and alone", besideMs[1], aloneMs[1]);
 
   await using source = await open(join(large, "small/source"));
   const buffer = Buffer.alloc(block.length);

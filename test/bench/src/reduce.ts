@@ -89,15 +89,17 @@ function secondsOf(work: () => unknown): number {
   return (performance.now() - beginMs) / 1000;
 }
 
-/** A stamp in each page makes all chunks differ, at little cost. */
-function writeUnique(path: string, mebibytes: number): void {
+/** A stamp in each page makes all chunks differ, at little cost. Returns the longest call in ms. */
+function writeUnique(path: string, mebibytes: number): number {
   const file = openSync(path, "w");
+  const callSeconds: number[] = [];
   for (let count = 0; count < mebibytes; count++) {
     for (let at = 0; at < block.length; at += 4096) block.writeDoubleLE(Math.random(), at);
-    writeSync(file, block);
+    callSeconds.push(secondsOf(() => writeSync(file, block)));
   }
-  fsyncSync(file);
+  callSeconds.push(secondsOf(() => fsyncSync(file)));
   closeSync(file);
+  return 1000 * Math.max(...callSeconds);
 }
 
 const shiftedCopy = (from: string, to: string): string =>
@@ -109,10 +111,14 @@ async function speed(mebibytes: number = 512): Promise<void> {
   for (const name of ["on", "off"]) mkdirSync(join(path, name));
   await admin(cluster, "reduce", "set", "/on", "--dedupe", "on");
   // Several files in a row, so that the worker runs beside the later ones.
-  const write = (name: string): number =>
-    secondsOf(() => {
-      for (let file = 0; file < 8; file++) writeUnique(join(path, name, `${file}`), mebibytes);
+  const write = (name: string): number => {
+    const longestMs: number[] = [];
+    const seconds = secondsOf(() => {
+      for (let file = 0; file < 8; file++) longestMs.push(writeUnique(join(path, name, `${file}`), mebibytes));
     });
+    print(`dedupe ${name}: ${((8 * mebibytes) / seconds).toFixed(0)} MiB/s, longest call ${Math.max(...longestMs).toFixed(0)} ms`);
+    return seconds;
+  };
   writeUnique(join(path, "off/warm-up"), mebibytes);
   print(`large writes of unique data with dedupe on, against off: ${(write("off") / write("on")).toFixed(2)}`);
   for (let file = 1; file < 8; file++) for (const name of ["on", "off"]) rmSync(join(path, name, `${file}`));

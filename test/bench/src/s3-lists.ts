@@ -54,8 +54,8 @@ async function pageMs(ask: Ask, directory: string, after: string): Promise<numbe
   return tookMs;
 }
 
-/** The median. Each page of the large directory begins at another place. */
-async function medianMs(ask: Ask, directory: string, writer: Ask | null): Promise<number> {
+/** The median and the longest time. Each page of the large directory begins at another place. */
+async function pagesMs(ask: Ask, directory: string, writer: Ask | null): Promise<readonly [number, number]> {
   const state = { isOver: false };
   const add = async (): Promise<void> => {
     while (writer !== null && !state.isOver)
@@ -67,7 +67,7 @@ async function medianMs(ask: Ask, directory: string, writer: Ask | null): Promis
     timesMs.push(await pageMs(ask, directory, directory === "small" ? "" : `${round % 9}${randomBytes(2).toString("hex")}`));
   state.isOver = true;
   await adding;
-  return timesMs.toSorted((a, b) => a - b)[rounds >> 1] ?? NaN;
+  return [timesMs.toSorted((a, b) => a - b)[rounds >> 1] ?? NaN, Math.max(...timesMs)];
 }
 
 /** The parts are copies of one object, so the drive needs no room for them. */
@@ -93,16 +93,18 @@ async function compare(nameCount: number): Promise<void> {
   await ask({ method: "PUT", path: "/bucket" });
   await fill(site, { small: pageCount, large: nameCount });
   say(`${nameCount} names are there`);
-  await medianMs(ask, "small", null);
+  await pagesMs(ask, "small", null);
   say(`first page: ${(await pageMs(ask, "large", "")).toFixed(0)} ms`);
   for (const [title, writer] of [
     ["at rest", null],
     ["the same gateway adds names", ask],
     ["another gateway adds names", other],
   ] as const) {
-    const [smallMs, largeMs] = [await medianMs(ask, "small", writer), await medianMs(ask, "large", writer)];
+    const [smallMs, smallLongestMs] = await pagesMs(ask, "small", writer);
+    const [largeMs, largeLongestMs] = await pagesMs(ask, "large", writer);
     say(
-      `${title}: ${largeMs.toFixed(1)} ms against ${smallMs.toFixed(1)} ms, ${(largeMs / smallMs).toFixed(2)} times, load ${loadavg()[0]}`,
+      `${title}: ${largeMs.toFixed(1)} ms against ${smallMs.toFixed(1)} ms, ${(largeMs / smallMs).toFixed(2)} times, ` +
+        `longest calls ${largeLongestMs.toFixed(1)} and ${smallLongestMs.toFixed(1)} ms, load ${loadavg()[0]}`,
     );
   }
   await complete(ask, http);
