@@ -1,5 +1,5 @@
 /**
- * How long each page of the dashboard takes for a large cluster. docs/benchmarks.md says what is
+ * How long each page of the dashboard takes for a large cluster. test/bench/README.md says what is
  * simulated. It ends with 1 if a panel shows an error.
  *
  *     node --conditions=cfs-source test/dashboard/scale.bench.ts [--rack-down] [--nodes 200]

@@ -1,6 +1,6 @@
 /**
- * Needs root, FUSE, Python and a C compiler. Prints the figures of the CSI driver for
- * docs/benchmarks.md. test/bench/README.md explains the cases and their variables.
+ * Needs root, FUSE, Python and a C compiler. Prints the figures of the CSI driver.
+ * test/bench/README.md explains the cases and their variables.
  *
  * The two sides of a figure take turns, because machines change their speed.
  */

@@ -1,5 +1,5 @@
 /**
- * Needs root and FUSE. Prints the figures of docs/benchmarks.md. CFS_S3_ENDPOINT names
+ * Needs root and FUSE. Prints the figures of the S3 tier. CFS_S3_ENDPOINT names
  * a faster server than s3rver; it needs a bucket "bucket", and the credentials in the environment.
  */
 import { randomBytes } from "node:crypto";
