@@ -113,7 +113,8 @@ License: MIT
 Packager: ${maintainer}
 # The bundled libraries are for cfs alone.
 AutoReqProv: no
-Requires: glibc >= ${glibcVersion}, fuse3
+# util-linux has wipefs. Each Debian has it anyway.
+Requires: glibc >= ${glibcVersion}, fuse3, util-linux
 Requires(post): shadow-utils
 Suggests: libfabric, krb5-libs, rsync, smartmontools
 %description

@@ -10,7 +10,10 @@ import { put, root, tarFlags, textOf, tool } from "./tools.ts";
 export const imageUser = 9400;
 export const imageHome = "/var/lib/cfs";
 
-/** A mount runs bash, the indexer getent from libc-bin, and `kubectl cp` tar. */
+/**
+ * A mount runs bash, the indexer getent from libc-bin, a drive with a device wipefs from
+ * util-linux, and `kubectl cp` tar.
+ */
 const packages = "base-files bash ca-certificates coreutils dash findutils fuse3 grep libc-bin mount sed tar util-linux".split(" ");
 const ownedByUser = [imageHome, "/srv/cfs"].map((path) => `.${path}`);
 

@@ -2,6 +2,7 @@
 # In the image, its user runs a server with S3, and root mounts it.
 set -euxo pipefail
 export HOME=/var/lib/cfs CFS_S3_ACCESS_KEY=admin CFS_S3_SECRET_KEY=the-first-secret CFS_S3_BUCKET=box
+wipefs --no-act --json --output TYPE,LABEL,USAGE /etc/passwd
 mkfifo /tmp/ready
 setpriv --reuid cfs --regid cfs --clear-groups cfs server start --shards 2 --no-index --data /srv/cfs --s3 0.0.0.0:9000 >/tmp/ready &
 server=$!
