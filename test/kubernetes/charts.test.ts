@@ -18,6 +18,7 @@ interface Container {
   readonly env?: readonly { readonly name: string }[];
   readonly securityContext: { readonly privileged?: boolean };
   readonly volumeMounts: readonly { readonly name: string }[];
+  readonly volumeDevices?: readonly { readonly name: string }[];
 }
 
 interface Rendered {
@@ -42,6 +43,7 @@ const root = join(import.meta.dirname, "../..");
 const timeoutMs = 60_000;
 const outside = { server: "nas.example.org:9400", authority: "ab".repeat(32) };
 const gateways = { s3: { enabled: true, tlsSecret: "tls" }, nfs: { enabled: true, allow: ["10.0.0.0/8"] } };
+const withDevices = (device: object = {}): object => ({ servers: { drives: { count: 2, device: { enabled: true, ...device } } } });
 const apis = ["snapshot.storage.k8s.io/v1/VolumeSnapshotClass", "monitoring.coreos.com/v1/PodMonitor"].map(
   (api) => `--api-versions=${api}`,
 );
@@ -69,6 +71,7 @@ const namesOf = (all: readonly Rendered[]): string[] => all.map(({ kind, metadat
 
 test.for<[Chart, object]>([
   ["cfs", gateways],
+  ["cfs", withDevices()],
   ["cfs-csi", outside],
 ])("%s passes helm lint, and has the version of cfs", async ([chart, values]) => {
   expect(await helm(["lint", "--strict"], chart, values)).toMatchObject({ code: 0 });
@@ -97,6 +100,9 @@ test.for<[Chart, object, string]>([
   ["cfs", { servers: { maintenance: "169h" } }, "/servers/maintenance"],
   ["cfs", { servers: { drives: { size: "100" } } }, "/servers/drives/size"],
   ["cfs", { servers: { drives: { storageClassName: "cfs" } } }, "in cfs itself"],
+  ["cfs", withDevices({ storageClassName: "cfs" }), "devices in cfs itself"],
+  ["cfs", withDevices({ size: null }), "set servers.drives.device.size"],
+  ["cfs", withDevices({ wipe: true }), "wipe"],
   ["cfs", { global: { clusterDomain: "a\nkind: Pod" } }, "/global/clusterDomain"],
   ["cfs", { driver: { root: "/a,admin" } }, "/root"],
   ["cfs", { driver: { server: "a:1" } }, "install the chart cfs-csi"],
@@ -137,7 +143,7 @@ test("hostile values stay text", async () => {
 });
 
 test("cfs knows each command and flag of the pods", async () => {
-  const all = [...(await render("cfs", gateways, ...apis)), ...(await render("cfs-csi", outside))];
+  const all = [...(await render("cfs", { ...gateways, ...withDevices() }, ...apis)), ...(await render("cfs-csi", outside))];
   const lines = containersOf(all).flatMap(({ name, args = [] }) => (name === "cfs" ? [args] : []));
   const byCommand = Map.groupBy(lines, (args) => args.slice(0, 2).join(" "));
   expect([...byCommand.keys()].toSorted()).toEqual([
@@ -156,17 +162,34 @@ test("cfs knows each command and flag of the pods", async () => {
   }
 });
 
-test("each pod finds its account and its volumes", async () => {
-  const all = await render("cfs", { ...gateways, servers: { drives: { count: 3 } } }, ...apis);
+test.for([{ servers: { drives: { count: 3 } } }, withDevices()])("each pod finds its account and its volumes, with %j", async (values) => {
+  const all = await render("cfs", { ...gateways, ...values }, ...apis);
   for (const { spec: { template, volumeClaimTemplates = [] } = {} } of all) {
     if (template === undefined) continue;
     const { serviceAccountName, containers, initContainers = [], volumes } = template.spec;
     expect(namesOf(all)).toContain(`ServiceAccount ${serviceAccountName}`);
-    const mounted = [...containers, ...initContainers].flatMap(({ volumeMounts }) => volumeMounts.map(({ name }) => name));
+    const mounted = [...containers, ...initContainers].flatMap(({ volumeMounts, volumeDevices = [] }) =>
+      [...volumeMounts, ...volumeDevices].map(({ name }) => name),
+    );
     expect(new Set(mounted)).toEqual(
       new Set([...volumes, ...volumeClaimTemplates.map(({ metadata }) => metadata)].map(({ name }) => name)),
     );
   }
+});
+
+test("each drive gets a block volume only if asked, and its server stays unprivileged", async () => {
+  const setOf = async (values: object): Promise<Rendered[]> => (await render("cfs", values)).filter(({ kind }) => kind === "StatefulSet");
+  const [plain, sets] = [await setOf({}), await setOf(withDevices({ size: "2Ti", storageClassName: "nvme" }))];
+  expect(JSON.stringify(plain)).not.toMatch(/device/i);
+  // After --reuse-values, an earlier release lacks the value.
+  expect(await setOf({ servers: { drives: { device: null } } })).toEqual(plain);
+  const spec = { volumeMode: "Block", storageClassName: "nvme", resources: { requests: { storage: "2Ti" } } };
+  expect(sets[0]?.spec?.volumeClaimTemplates?.slice(2)).toMatchObject([0, 1].map((at) => ({ metadata: { name: `device${at}` }, spec })));
+  const [server] = containersOf(sets);
+  const drives = ["--data=/srv/cfs/0/drive", "--data=/srv/cfs/1/drive", "--device=/devices/0", "--device=/devices/1"];
+  expect(server?.args?.filter((word) => /^--(?:data|device|wipe|yes)/.test(word))).toEqual(drives);
+  expect(server?.volumeDevices?.map(({ name }) => name)).toEqual(["device0", "device1"]);
+  expect(server?.securityContext).toEqual(containersOf(plain)[0]?.securityContext);
 });
 
 test("snapshots and monitors come with their APIs, and each sidecar can be turned off", async () => {

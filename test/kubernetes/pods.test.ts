@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { freePort, whyNoMounts } from "@cfs/testkit";
+import { freePort, TestDevice, whyNoDrives, whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from "vitest";
 import { TestIssuer } from "@cfs/trust/testing";
 import { ended, NamedMachines } from "./src/named-machines.ts";
@@ -12,6 +12,7 @@ import { SmallApi } from "./src/small-api.ts";
 
 const whyNot = whyNoMounts();
 if (whyNot !== null) console.warn(`skipped: servers in pods (${whyNot})`);
+const hasLoopDevices = (await whyNoDrives("loop")) === null;
 const patiently = { timeout: 150_000, interval: 500 };
 const [configMap, secret] = ["configmaps", "secrets"].map((kind) => `/api/v1/namespaces/test/${kind}/cfs-authority`) as [string, string];
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
@@ -178,5 +179,27 @@ describe.skipIf(whyNot !== null)("servers in pods", { timeout: 400_000 }, () => 
     const env = { CFS_IDENTITY_TOKEN_FILE: tokenFile("driver"), CFS_AUTHORITY: published()?.authority };
     const { stdout } = await machines.cfs({ name: "six", env }, ["admin", "status", "--json", `--server=cfs-0.cfs.test:${port}`]);
     expect(JSON.parse(stdout)).toMatchObject({ clusterId: published()?.clusterId });
+  });
+
+  test.skipIf(!hasLoopDevices)("use a device, and neither wipe it nor count as empty when its directory is gone", async () => {
+    await stop([...children.keys()], "SIGKILL");
+    const { path: device } = await TestDevice.make(join(machines.base, "device.img"));
+    machines.setName("cfs-0.cfs.test", hostOf(0));
+    api.objects.set("/apis/apps/v1/namespaces/test/statefulsets/cfs", { spec: { replicas: 1 } });
+    const startEmpty = (): void => {
+      api.objects.delete(configMap);
+      rmSync(driveOf(0), { recursive: true });
+      start(0, { device });
+    };
+    startEmpty();
+    await areReady([0]);
+    await stop([0], "SIGKILL");
+    start(0, { device });
+    await areReady([0]);
+    expect(await admin(0, "drive", "list")).toMatchObject({ drives: [{ device: { path: device } }] });
+    await stop([0], "SIGKILL");
+    startEmpty();
+    await expect.poll(() => logOf(0), patiently).toMatch(/waiting for empty devices.*the data of a drive of cfs/);
+    expect((await fetch(`http://${hostOf(0)}:${probesPort}/empty`)).ok).toBe(false);
   });
 });

@@ -19,6 +19,13 @@ servers:
     size: 100Gi
     # A class of local volumes. Empty: the default class.
     storageClassName: ""
+    # Each drive also gets a claim with volumeMode Block, which holds its file data. The claim above
+    # then needs only 8Gi, and 1 % of this size. Only a new release can have devices.
+    device:
+      enabled: false
+      size: 1Ti
+      # A class of local block volumes. Empty: the class above.
+      storageClassName: ""
   # required: a node runs one server at most. preferred: servers may share a node, and fail together.
   antiAffinity: required
   # Nodes with the same value of this label are one failure domain. Empty: each node is one.

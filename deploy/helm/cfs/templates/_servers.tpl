@@ -50,3 +50,11 @@ labels:
 - {{ replace "$" "$$" . | toJson }}
 {{- end }}
 {{- end }}
+
+{{/* Takes the numbers of the drives. */}}
+{{- define "cfs.volumeDevices" -}}
+volumeDevices:
+{{- range . }}
+  - { name: device{{ . }}, devicePath: /dev/cfs/{{ . }} }
+{{- end }}
+{{- end }}

@@ -1,12 +1,18 @@
 {{- $name := include "cfs.name" . }}
 {{- $servers := .Values.servers }}
 {{- $drives := until (int $servers.drives.count) }}
+{{- $device := $servers.drives.device | default dict }}
+{{- $devices := ternary $drives (list) ($device.enabled | default false) }}
+{{- $deviceClass := $device.storageClassName | default $servers.drives.storageClassName | default "" }}
 {{- $hasProfile := eq $servers.seccomp "profile" }}
 {{- $profile := printf "cfs-%s.json" (.Files.Get "files/seccomp.json" | sha256sum | trunc 12) }}
 {{- $accounts := printf "system:serviceaccount:%s" .Release.Namespace }}
 {{- $driver := include "cfs-csi.name" . }}
 {{- if and .Values.driver.storageClass.enabled (eq ($servers.drives.storageClassName | default "") .Values.driver.storageClass.name) }}
 {{- fail "the servers cannot keep their drives in cfs itself; set servers.drives.storageClassName to a class of local volumes" }}
+{{- end }}
+{{- if and $devices .Values.driver.storageClass.enabled (eq $deviceClass .Values.driver.storageClass.name) }}
+{{- fail "the servers cannot keep their devices in cfs itself; set servers.drives.device.storageClassName to a class of local volumes" }}
 {{- end }}
 {{- if and .Values.driver.storageClass.isDefault (not $servers.drives.storageClassName) }}
 {{- fail "with cfs as the default class, new servers would claim their drives from it; set servers.drives.storageClassName" }}
@@ -113,6 +119,22 @@ spec:
             {{- range $drives }}
             - { name: drive{{ . }}, mountPath: /srv/cfs/{{ . }} }
             {{- end }}
+        {{- if $devices }}
+        # The runtime gives each container a node of its own, which belongs to root. So the server
+        # gets a copy of the node. cp -a does not open the device.
+        - name: own-devices
+          {{- include "cfs-csi.image" . | nindent 10 }}
+          command: [sh, -ec, "cp -a --remove-destination /dev/cfs/* /devices; chown -h 9400:9400 /devices/*; chmod 600 /devices/*"]
+          resources: {{ toJson $servers.resources }}
+          securityContext:
+            runAsUser: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL], add: [CHOWN, FOWNER, MKNOD] }
+          volumeMounts:
+            - { name: devices, mountPath: /devices }
+          {{- include "cfs.volumeDevices" $devices | nindent 10 }}
+        {{- end }}
         {{- if $hasProfile }}
         - name: copy-profile
           {{- include "cfs-csi.image" . | nindent 10 }}
@@ -132,6 +154,9 @@ spec:
             - server
             {{- range $drives }}
             - --data=/srv/cfs/{{ . }}/drive
+            {{- end }}
+            {{- range $devices }}
+            - --device=/devices/{{ . }}
             {{- end }}
             - --listen=0.0.0.0:9400
             - --advertise=$(POD_NAME).{{ include "cfs.domain" . }}:9400
@@ -186,9 +211,17 @@ spec:
             {{- range $drives }}
             - { name: drive{{ . }}, mountPath: /srv/cfs/{{ . }} }
             {{- end }}
+          {{- if $devices }}
+            - { name: devices, mountPath: /devices, readOnly: true }
+          # Only this lets the container open the devices, also by the copies of their nodes.
+          {{- include "cfs.volumeDevices" $devices | nindent 10 }}
+          {{- end }}
       volumes:
         - { name: run, emptyDir: { medium: Memory } }
         - { name: tmp, emptyDir: {} }
+        {{- if $devices }}
+        - { name: devices, emptyDir: { medium: Memory } }
+        {{- end }}
         - name: identity
           projected:
             sources: [{ serviceAccountToken: { audience: cfs, expirationSeconds: 3600, path: token } }]
@@ -205,4 +238,14 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources: { requests: { storage: {{ quote $servers.drives.size }} } }
+    {{- end }}
+    {{- range $devices }}
+    - metadata: { name: device{{ . }} }
+      spec:
+        accessModes: [ReadWriteOnce]
+        volumeMode: Block
+        {{- with $deviceClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: { requests: { storage: {{ required "set servers.drives.device.size" $device.size | quote }} } }
     {{- end }}

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { jsonLogger } from "@cfs/core";
 import { isGrant } from "@cfs/trust";
 import { type Command, Option } from "commander";
+import { devicesOption } from "../input/device-flags.ts";
 import { type Address, flag, listenAt, parseDuration, parsePath, repeatedFlag, UsageError, within } from "../input/parse.ts";
 import { parseGrace } from "../input/server-values.ts";
 import { withServerFlags, withShards } from "../input/server-flags.ts";
@@ -87,6 +88,7 @@ function serverCommand(ui: Ui): Command {
     new Option(flags, help).argParser(flag(parse)).default(parse(usual), usual);
   const probes = new Option("--probes <address>", "where /live, /ready and /empty are served; all pods have the same port");
   return withShards(withServerFlags(command))
+    .addOption(devicesOption())
     .requiredOption("--stateful-set <name>", "the StatefulSet of this pod", flag(parseName))
     .requiredOption("--objects <name>", "the Secret and the ConfigMap that the servers make for their authority", flag(parseName))
     .requiredOption("--identity-token <file>", "a token of the pod's service account for the audience cfs", flag(parsePath))

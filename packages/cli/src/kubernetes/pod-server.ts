@@ -52,6 +52,19 @@ async function labelsOf({ api, logger }: Pod, home: string, { nodeName, zoneLabe
   return [hostLabel(nodeName), ...(zone === "" ? [] : [`zone=${zone}`])];
 }
 
+/**
+ * A pod never wipes. Its values hold for each later start too, and a directory that is not mounted
+ * looks like a new one.
+ */
+async function mustHaveEmptyDevices({ devices }: ServerOptions): Promise<void> {
+  for (const [folder, wish] of devices ?? []) {
+    await (await import("@cfs/server")).checkDevice(folder, wish).catch((reason: unknown) => {
+      if (!(reason instanceof CfsError) || reason.code !== "NOT_EMPTY") throw reason;
+      throw new CfsError("NOT_EMPTY", `${reason.text}; give the pod the directory of that drive back, or an empty volume as its device`);
+    });
+  }
+}
+
 async function startOptions(pod: Pod, options: ServerOptions, signal: AbortSignal): Promise<ServerOptions> {
   const { objects, logger, state } = pod;
   const withSecret = (): ServerOptions => ({ ...options, authoritySecret: objects.hasSecret ? objects.secretPath : null });
@@ -63,6 +76,8 @@ async function startOptions(pod: Pod, options: ServerOptions, signal: AbortSigna
       });
     return withSecret();
   }
+  // Before the pod says that it is empty, because that lets the first pod make a new cluster.
+  if (!holdFileSystem(options.data)) await keepTrying(logger, signal, "for empty devices", () => mustHaveEmptyDevices(options));
   state.isEmpty = !holdFileSystem(options.data);
   const first = await keepTrying(logger, signal, "to make or join the cluster", () => chooseFirstStart(pod, signal));
   state.isEmpty = false;
