@@ -1,10 +1,11 @@
-/** `cfs setup init|join|mount|token`: from an installed program to a cluster that systemd runs. */
+/** `cfs setup init|join|mount|token|device`: from a program to a cluster that systemd runs. */
 import { userInfo } from "node:os";
 import { resolve } from "node:path";
 import { CfsError, countBetween, parseAdvertised, parseLabel } from "@cfs/core";
 import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import { type CacheFlags, cacheOptionsOf, withCacheFlags } from "../input/cache-flags.ts";
+import { parseDevice, withDevicesFlag } from "../input/device-flags.ts";
 import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { memoryOption } from "../input/memory-flag.ts";
@@ -49,12 +50,12 @@ async function tokenOf({ token }: TokenFlags, ui: Ui): Promise<JoinToken | null>
 }
 
 function withSetupFlags(command: Command): Command {
-  return withDriveKeyFlags(command)
-    .option(
-      "--data <dir>",
-      `the directory of one drive; repeat it for each (default: as in ${serverConfigPath})`,
-      repeatedFlag(parseDirectory),
-    )
+  withDriveKeyFlags(command).option(
+    "--data <dir>",
+    `the directory of one drive; repeat it for each (default: as in ${serverConfigPath})`,
+    repeatedFlag(parseDirectory),
+  );
+  return withDevicesFlag(command)
     .option(
       "--nodes <count>",
       "divide the drives among so many servers (default: by drives, cores and memory)",
@@ -76,6 +77,7 @@ function initCommand(ui: Ui): Command {
     examples: [
       ["cfs setup init --data /srv/cfs/d1 --data /srv/cfs/d2", "prints the commands for the next host and for a client"],
       ["cfs setup init --data /srv/cfs/d1 --advertise n1.example.org", "the name by which other machines know this one"],
+      ["cfs setup init --data /srv/meta/d1 --device /dev/nvme1n1", "file data goes to this raw device"],
     ],
   });
   return withSetupFlags(command)
@@ -153,6 +155,24 @@ function tokenCommand(ui: Ui): Command {
     });
 }
 
+function deviceCommand(ui: Ui): Command {
+  return newCommand({
+    name: "device",
+    description: "let the servers of this host use a raw device, now and after each boot; it writes nothing to the device",
+    examples: [
+      ["cfs setup device /dev/nvme3n1", "before cfs admin drive add or replace names it with --device"],
+      ["cfs setup device --remove /dev/disk/by-id/nvme-eui.0025385b", "after its drive has left the cluster"],
+    ],
+  })
+    .argument("<device>", "a disk or a partition", flag(parseDevice))
+    .option("--remove", "take the device away from the servers, also if it is gone")
+    .action(async (path: string, { remove }: { readonly remove?: true }) => {
+      mustBeRoot();
+      const { removeDevice, setUpDevice } = await import("../setup/device-setup.ts");
+      await (remove ? removeDevice : setUpDevice)(path, ui);
+    });
+}
+
 export function setupCommand(ui: Ui): Command {
   return newCommand({
     name: "setup",
@@ -166,5 +186,6 @@ export function setupCommand(ui: Ui): Command {
     .addCommand(initCommand(ui))
     .addCommand(joinCommand(ui))
     .addCommand(mountCommand(ui))
-    .addCommand(tokenCommand(ui));
+    .addCommand(tokenCommand(ui))
+    .addCommand(deviceCommand(ui));
 }

@@ -43,3 +43,10 @@ test("mount.env is read as systemd reads it, and keeps its other lines", () => {
   expect(withServers(text, "n3:9400")).toBe("#CFS_SERVER=no:1\n\nOTHER=1\nCFS_SERVER=n3:9400\n");
   expect(withServers("", "n3:9400")).toBe("CFS_SERVER=n3:9400\n");
 });
+
+test("directories keep their devices, in whatever order a command names them", async () => {
+  const text = await withSettings("", { data: ["/a", "/b"], devices: ["/dev/a", "/dev/b"] }, false);
+  await expect(withSettings(text, { data: ["/a", "/b"], devices: ["/dev/b", "/dev/a"] }, false)).rejects.toThrow("has devices");
+  const forced = await withSettings(text, { data: ["/b", "/a"], devices: ["/dev/b", "/dev/c"] }, true);
+  expect(forced.match(/(?<=- ).*/g)).toEqual(["/b", "/a", "/dev/b", "/dev/c"]);
+});

@@ -80,8 +80,13 @@ export async function withSettings(
     text.trim() === "" ? `# The options of \`cfs server start\`. After a change: systemctl restart ${basename(unit, ".service")}\n` : text;
   const { document, value } = parseYaml(start, config, "repair the file, or remove it", { schema: "failsafe" });
   const old = (typeof value === "object" ? (value ?? {}) : {}) as Settings;
-  const shown = (values: Settings[string]): string => [values].flat().map(String).toSorted().join(", ");
-  const changed = Object.entries(settings).filter(([key, wanted]) => wanted !== undefined && shown(old[key]) !== shown(wanted));
+  // Their order pairs directories and devices.
+  const paired = settings["devices"] === undefined ? [] : ["data", "devices"];
+  const shown = (key: string, values: Settings[string]): string => {
+    const words = [values].flat().map(String);
+    return (paired.includes(key) ? words : words.toSorted()).join(", ");
+  };
+  const changed = Object.entries(settings).filter(([key, wanted]) => wanted !== undefined && shown(key, old[key]) !== shown(key, wanted));
   if (changed.length === 0) return text;
   // A file with nothing but comments has an empty value, which takes no keys.
   if (Object.keys(old).length === 0) {
@@ -89,8 +94,8 @@ export async function withSettings(
     return `${start.trimEnd()}\n${stringify(Object.fromEntries(changed), { lineWidth: 0 })}`;
   }
   for (const [key, wanted] of changed) {
-    const has = old[key] === undefined ? `no ${key}` : `${key}: ${shown(old[key])}`;
-    if (!isForced) throw differentValue(config, has, shown(wanted));
+    const has = old[key] === undefined ? `no ${key}` : `${key}: ${shown(key, old[key])}`;
+    if (!isForced) throw differentValue(config, has, shown(key, wanted));
     document.set(key, wanted);
   }
   return document.toString({ lineWidth: 0 });

@@ -4,6 +4,7 @@ import { CfsError, hostNameOf, usableCoreCount, usableMemoryBytes } from "@cfs/c
 import { holdFileSystem } from "@cfs/trust";
 import { serverOptions } from "../commands/server.ts";
 import { configuredInstances, type Instance, instanceAt, onlyInstance, textOf } from "./config-files.ts";
+import { nodeAt } from "./device-names.ts";
 import { planHost, type ServerSetupFlags } from "./host-plan.ts";
 import { hasSystemd } from "./systemd.ts";
 
@@ -32,7 +33,8 @@ export async function planServers(flags: ServerSetupFlags): Promise<PlannedServe
   const known = isConfigured && !isAlone ? await Promise.all(found.map(({ config }) => serverOptions({ config }, "join"))) : [];
   const { data = [] } = flags;
   const { kernelClassOf } = await import("@cfs/server");
-  const classes = await Promise.all(data.map((path) => kernelClassOf({ path })));
+  const nodes = flags.device?.map(nodeAt) ?? [];
+  const classes = await Promise.all(data.map((path, at) => kernelClassOf({ path, device: nodes[at] ? { facts: nodes[at] } : null })));
   const plan = planHost(flags, {
     name: known.map(hostNameOf)[0] ?? ownName(),
     coreCount: usableCoreCount(),

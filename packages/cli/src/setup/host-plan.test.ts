@@ -30,6 +30,14 @@ test("each server gets flash, in whatever order the drives are named", () => {
   expect(plan.map(({ data = [] }) => [data[0], data.length])).toEqual(flash.map((path) => [path, 4]));
 });
 
+test("a device goes to the server of its directory", () => {
+  const plan = planHost({ data: drives(4), device: drives(4).map((path) => `/dev${path}`), nodes: 2 }, { ...large, flash: ["/d3"] });
+  expect(plan.map(({ data, device }) => `${data?.join()} ${device?.join()}`)).toEqual([
+    "/d3,/d1 /dev/d3,/dev/d1",
+    "/d0,/d2 /dev/d0,/dev/d2",
+  ]);
+});
+
 test("a drive stays with its server, and a single server stays alone", () => {
   expect(planHost({ data: drives(24) }, { ...large, shares: [drives(24)] })).toEqual([{ data: drives(24) }]);
   const again = planHost({ data: drives(4) }, { ...large, shares: [["/d1", "/d2"], ["/d3"]], isConfigured: true });
@@ -38,6 +46,7 @@ test("a drive stays with its server, and a single server stays alone", () => {
 
 test.each([
   [{ memory: "60%" }, {}, "2 servers with --memory 60% would take 307 GiB of 256 GiB"],
+  [{ device: ["/dev/a"] }, {}, "directories (2) and devices (1) differ"],
   [{ nodes: 3 }, {}, "would have no drive"],
   [{ data: ["/a", "/a"] }, {}, "given twice"],
   [{ listen: { host: "::1", port: 65_534 } }, {}, "would need port 65536"],

@@ -2,11 +2,12 @@
  * How many servers a host runs, and the drives, ports and labels of each (docs/adr/0084-hosts.md).
  * Pure.
  *
- * Invariants: a drive stays with the server that has it. The only server of a host gets the flags
- * as they were given.
+ * Invariants: a drive stays with the server that has it, and a device with its directory. The only
+ * server of a host gets the flags as they were given.
  */
 import { CfsError, counted, formatBytes, hostLabel, hostNameOf } from "@cfs/core";
 import type { ServerStartFlags } from "../commands/server.ts";
+import { pairDevices, type WipeFlags } from "../input/device-flags.ts";
 import type { DriveKeyFlags } from "../input/drive-key-flags.ts";
 import { memoryBytesOf } from "../input/memory-flag.ts";
 import { type Address, defaultPort, UsageError } from "../input/parse.ts";
@@ -14,7 +15,8 @@ import { type Address, defaultPort, UsageError } from "../input/parse.ts";
 export interface ServerSetupFlags
   extends
     DriveKeyFlags,
-    Pick<ServerStartFlags, "data" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "memory" | "driveThreads"> {
+    WipeFlags,
+    Pick<ServerStartFlags, "data" | "device" | "advertise" | "label" | "http" | "shards" | "scrubEvery" | "memory" | "driveThreads"> {
   readonly listen?: Address;
   readonly nodes?: number;
   readonly force?: true;
@@ -89,7 +91,7 @@ function mustFitMemory(memory: string, serverCount: number, usableBytes: number)
 
 /** The flags of each server. */
 export function planHost(flags: ServerSetupFlags, host: HostFacts): ServerSetupFlags[] {
-  const shares = sharesOf(flags, host);
+  const [devices, shares] = [pairDevices(flags.data ?? [], flags.device), sharesOf(flags, host)];
   if (flags.memory !== undefined) mustFitMemory(flags.memory, shares.length, host.memoryBytes);
   if (shares.length === 1) return [flags];
   const driveThreads = Math.min(256, Math.ceil(host.coreCount / shares.length));
@@ -98,6 +100,7 @@ export function planHost(flags: ServerSetupFlags, host: HostFacts): ServerSetupF
   return shares.map((data, index) => ({
     ...common,
     data,
+    ...(devices.size > 0 && { device: data.flatMap((path) => devices.get(path)?.path ?? []) }),
     ...(index === 0 && shards !== undefined && { shards }),
     ...(listen && { listen: shifted(listen, index) }),
     ...(http && { http: shifted(http, index) }),

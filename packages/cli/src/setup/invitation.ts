@@ -15,7 +15,7 @@ export interface Invitation {
   readonly clientToken: string;
 }
 
-type OwnServer = Pick<ServerOptions, "listen" | "authoritySecret" | "data" | "driveKey">;
+type OwnServer = Pick<ServerOptions, "listen" | "authoritySecret" | "data" | "devices" | "driveKey">;
 
 export function lacksSecret(): CfsError {
   return new CfsError("NOT_FOUND", "this server lacks the secret of the authority, so it cannot let machines in", {
@@ -50,9 +50,11 @@ export function drivesInTurn(servers: readonly Pick<OwnServer, "data">[]): strin
 
 /** The shell runs `echo` itself, so no list of processes shows the token. */
 export function invitationLines(tokens: Invitation, own: OwnServer, ttlSeconds: number = lifetimes.token): string[] {
+  // On the next host, the same name can be that of another disk.
+  const devices = own.devices?.size ? " --device DEVICE".repeat(own.data.length) : "";
   return [
     "to add a server, run this as root on the next host, with its drives:",
-    `  echo ${tokens.nodeToken} | cfs setup join --token - ${driveWords(own)}`,
+    `  echo ${tokens.nodeToken} | cfs setup join --token - ${driveWords(own)}${devices}`,
     "to mount, run this as root on a client:",
     `  echo ${tokens.clientToken} | cfs setup mount --token - /mnt/cfs`,
     `each line works once, within ${formatDuration(ttlSeconds)}; for new ones: cfs setup token`,

@@ -48,8 +48,8 @@ export async function runProgram([program = "", ...args]: readonly string[], opt
 }
 
 /** Resolves with its output. */
-export async function mustRun(words: readonly string[], signal: AbortSignal): Promise<string> {
-  const { code, out, err } = await runProgram(words, { signal });
+export async function mustRun(words: readonly string[], signal: AbortSignal, timeoutMs = 0): Promise<string> {
+  const { code, out, err } = await runProgram(words, { signal, timeoutMs });
   if (code === 0) return out;
   throw new CfsError("IO", `${words.map(shellWord).join(" ")} failed: ${err.trim().split("\n").at(-1)}`, {
     details: { next: "repair that, and repeat this command" },

@@ -44,8 +44,12 @@ import { diskAccessFinding } from "../doctor/kernel.ts";
 import { memoryFinding } from "../doctor/limits.ts";
 import { isTaken, portFindings } from "../doctor/ports.ts";
 import { formatAddress, UsageError } from "../input/parse.ts";
+import { readServerFile } from "../input/server-file.ts";
 import type { Ui } from "../output/output.ts";
 import { type Instance, localAddress, replaceFile, serverConfigPath, type Settings, textOf, withSettings } from "./config-files.ts";
+import { giveDevices } from "./device-access.ts";
+import { checkDevices } from "./device-checks.ts";
+import { lastingPathOf } from "./device-names.ts";
 import { type PlannedServer, planServers } from "./host-facts.ts";
 import type { ServerSetupFlags } from "./host-plan.ts";
 import { drivesInTurn, invitationLines, invite, lacksSecret } from "./invitation.ts";
@@ -71,6 +75,8 @@ interface Server extends Instance {
   /** Before this command. */
   readonly isMember: boolean;
   readonly isRunning: boolean;
+  /** The operator has agreed that its devices lose what is on them. */
+  readonly wipes?: boolean;
 }
 
 type Servers = readonly [Server, ...Server[]];
@@ -132,11 +138,11 @@ async function checkEntry(entry: Entry, options: ServerOptions): Promise<void> {
 }
 
 /** Runs `cfs server init` or `join` as the user of the unit, until the drives are the cluster's. */
-async function enter(entry: Entry, { config, unit }: Instance, user: ServiceUser, { signal }: Ui): Promise<void> {
+async function enter(entry: Entry, { config, unit, wipes }: Server, user: ServiceUser, { signal }: Ui): Promise<void> {
   const input = entry.kind === "join" && entry.token !== null ? formatToken(entry.token) : "";
   // The unit of a server that has lost its drives tries to start every few seconds.
   if (await isEnabled(unit, signal)) await mustRun(["systemctl", "stop", unit], signal);
-  const words = [ownProgram(), "server", entry.kind, "--config", config, "--then-stop", "--json"];
+  const words = [ownProgram(), "server", entry.kind, "--config", config, "--then-stop", "--json", ...(wipes ? ["--wipe", "--yes"] : [])];
   const { code, out, err } = await runProgram(input === "" ? words : [...words, "--token", "-"], { signal, user, input });
   if (code === 0) return;
   const json = /^\{\n {2}"error".*\}/ms.exec(out)?.[0] ?? "{}";
@@ -219,13 +225,32 @@ async function reportServing(servers: Servers, ui: Ui): Promise<void> {
   });
 }
 
-async function prepare({ flags, ...instance }: PlannedServer): Promise<Server> {
+/** A command that names directories alone leaves them the devices that the file has. */
+async function savedDevices({ flags: { data, device }, config }: PlannedServer): Promise<string[] | null> {
+  if (data === undefined || device !== undefined || !readServerFile(config).devices?.length) return null;
+  const { devices } = await serverOptions({ config }, "join");
+  return data.map((folder) => {
+    const path = devices?.get(folder)?.path;
+    if (path !== undefined) return path;
+    throw new UsageError(`${config} names devices, but none for ${folder}`, "give one --device for each --data, or edit the file");
+  });
+}
+
+async function prepare(planned: PlannedServer): Promise<Server> {
+  const { flags: given, ...instance } = planned;
   const oldText = textOf(instance.config);
+  const saved = oldText === "" ? null : await savedDevices(planned);
+  const flags = saved === null ? given : { ...given, device: saved };
   const options = await serverOptions(oldText === "" ? flags : { ...flags, config: instance.config }, "join");
   const { data, listen } = options;
   if (listen.port === 0) throw new UsageError("a server of a cluster needs a fixed port; 0 is none");
   const settings = settingsOf(oldText === "" ? withDashboard(flags, listen.port) : flags);
-  const text = await withSettings(oldText, settings, flags.force === true, instance);
+  const text = await withSettings(
+    oldText,
+    { ...settings, devices: saved ?? given.device?.map(lastingPathOf) },
+    flags.force === true,
+    instance,
+  );
   const isMember = belongToCluster(data);
   return { ...instance, options, text, isMember, isRunning: isMember && isTaken("tcp", listen.port) };
 }
@@ -283,16 +308,25 @@ async function startOthers([first, ...others]: Servers, user: ServiceUser, ui: U
   }
 }
 
+function serversOf([first, ...others]: readonly Server[]): Servers {
+  assert(first !== undefined, "a host has a server");
+  return [first, ...others];
+}
+
 export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui): Promise<void> {
   const { signal } = ui;
-  const [first, ...others] = await Promise.all((await planServers(flags)).map(prepare));
-  assert(first !== undefined, "a host has a server");
-  const servers: Servers = [first, ...others];
-  await checkHost(entry, servers, ui);
+  const prepared = serversOf(await Promise.all((await planServers(flags)).map(prepare)));
+  await checkHost(entry, prepared, ui);
+  const drives = prepared.map(({ options }) => options);
+  const devices = await checkDevices(drives, flags, ui);
+  const wipes = ({ options }: Server): boolean => devices.some(({ folder, isToBeWiped }) => isToBeWiped && options.data.includes(folder));
+  const servers = serversOf(prepared.map((one) => ({ ...one, wipes: wipes(one) })));
+  const [first] = servers;
 
   const user = await serviceUser(signal);
   const data = servers.flatMap(({ options }) => options.data);
   await giveDrives(data, user, signal);
+  await giveDevices(devices, user, ui);
   for (const { config, unit, text, isRunning } of servers.toReversed()) {
     if (!replaceFile(config, text)) continue;
     ui.print(`wrote ${config}`);

@@ -15,7 +15,7 @@ export function ownProgram(): string {
   throw new CfsError("NOT_FOUND", "the path of cfs is not known", { details: { next: "start it by the script cfs, not by node" } });
 }
 
-async function findUser(signal: AbortSignal): Promise<ServiceUser | null> {
+export async function findUser(signal: AbortSignal): Promise<ServiceUser | null> {
   const { code, out } = await runProgram(["getent", "passwd", name], { signal });
   const [, , uid, gid] = out.split(":");
   return code === 0 ? { uid: Number(uid), gid: Number(gid), home: serviceHome } : null;

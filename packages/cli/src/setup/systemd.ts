@@ -28,7 +28,7 @@ const sources: Readonly<Record<Unit, URL>> = {
 const needrestartSource = new URL("../../../../deploy/needrestart.conf", import.meta.url);
 const needrestartPath = "/etc/needrestart/conf.d/cfs.conf";
 const unitNameMax = 255;
-const ownFolder = "/etc/systemd/system";
+export const ownFolder = "/etc/systemd/system";
 const folders: readonly string[] = [ownFolder, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
 /** As sd_booted(3). */
@@ -82,8 +82,8 @@ export function drivesDropIn(data: readonly string[], unit: string = serverUnit)
   ].join("\n");
 }
 
-export function dropInPath(unit: string): string {
-  return `${ownFolder}/${unit}.d/drives.conf`;
+export function dropInPath(unit: string, name = "drives.conf"): string {
+  return `${ownFolder}/${unit}.d/${name}`;
 }
 
 /** Each mount needs a port of its own, so mount.env cannot have it. */
@@ -103,7 +103,7 @@ export function cacheDropIn(unit: string, { directory, sizeBytes }: CacheOptions
 }
 
 /** As systemd-escape --path prints an absolute path. */
-function escapedPath(path: string): string {
+export function escapedPath(path: string): string {
   const bytes = Buffer.from(path.slice(1)).toString("latin1");
   const escaped = bytes.replaceAll(/^\.|[^\w./:]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
   return escaped.replaceAll("/", "-");
