@@ -51,7 +51,9 @@ test.skipIf(whySkipped("an operator in the dashboard") !== null)(
 
       const { page, troubles } = await openTab(browser, origin);
       await signIn(page, "olga");
-      await (await Dialog.open(page, /^Replace the drive .*n1d2/, { "Directory of the new drive": newPath })).finish("is replaced");
+      const dialog = await Dialog.open(page, /^Replace the drive .*n1d2/, { "Directory of the new drive": newPath });
+      expect(await dialog.box.innerText(), "only an admin names devices").not.toContain("Raw device");
+      await dialog.finish("is replaced");
       await visit(page, "Files");
       await (await Dialog.open(page, "Restore /payroll from the trash")).finish("is restored");
       await inspect(page, "operator");

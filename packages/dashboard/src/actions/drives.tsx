@@ -7,6 +7,7 @@ import { ActionForm, Field } from "../parts/action-form.tsx";
 import { Action } from "../parts/action.tsx";
 import { shown } from "../text.ts";
 import { LocateAction, OldDisks } from "./disks.tsx";
+import { useDeviceField, withWipeCommand } from "./drive-device.tsx";
 import { useTyped } from "./fields.tsx";
 import { Following, moveText } from "./moves.tsx";
 import { isAccepted, Preview, Refused, usePreview } from "./preview.tsx";
@@ -33,25 +34,25 @@ function useIsDrive(node: number, path: string | undefined): boolean {
 
 function AddForm({ node }: { readonly node: number }): JSX.Element {
   const path = useTyped("", absolutePath);
+  const device = useDeviceField();
   const isTaken = useIsDrive(node, path.value);
+  const command = commandLine("admin drive add --node", node, path.value ?? "DIR", ...device.words);
   const effect = isTaken ? (
     <Refused why="this directory is a drive already" />
   ) : (
-    `Server ${node} checks the directory, and stores new data there from now on. It remembers the drive after a restart.`
+    <>
+      <p>Server {node} checks the drive, and stores new data there from now on. It remembers the drive after a restart.</p>
+      {device.effect}
+    </>
   );
   const run = async (): Promise<string> => {
-    const { drive } = await call("driveAdd", { node, path: path.value ?? "" });
+    const { drive } = await call("driveAdd", { node, path: path.value ?? "", ...device.request }).catch(withWipeCommand(command));
     return `The drive is in service${drive?.capacityBytes ? `, with ${formatBytes(drive.capacityBytes - drive.usedBytes)} free` : ""}.`;
   };
   return (
-    <ActionForm
-      effect={effect}
-      command={commandLine("admin drive add --node", node, path.value ?? "DIR")}
-      isReady={path.value !== undefined && !isTaken}
-      submit="Add"
-      run={run}
-    >
+    <ActionForm effect={effect} command={command} isReady={path.value !== undefined && !isTaken && device.isReady} submit="Add" run={run}>
       <Field label="Directory of the new drive" hint={hintOf(node)} {...path.props} />
+      {device.field}
     </ActionForm>
   );
 }
@@ -59,6 +60,8 @@ function AddForm({ node }: { readonly node: number }): JSX.Element {
 function ReplaceForm(props: DriveProps): JSX.Element {
   const drive = useDriveNow(props);
   const path = useTyped("", absolutePath);
+  const device = useDeviceField();
+  const command = commandLine("admin drive replace", shortId(drive), path.value ?? "DIR", ...device.words);
   const isDrive = useIsDrive(drive.node, path.value);
   const isItself = isDrive && path.value === drive.path;
   const { data: status } = useStatus();
@@ -71,6 +74,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
         {formatBytes(drive.fragmentBytes)} are {isLost(drive) ? "rebuilt from the other drives" : "moved"}, and the old drive leaves the
         cluster. Programs go on.
       </p>
+      {device.effect}
       <OldDisks driveId={drive.driveId} />
       {isDrive && <p>This directory is a drive already, so the server has one drive less afterwards.</p>}
       {unreadableBytes === 0 && doubtfulBytes > 0 && <p>Some file data may need the missing drives, so keep the old one.</p>}
@@ -81,7 +85,8 @@ function ReplaceForm(props: DriveProps): JSX.Element {
     </>
   );
   const run = async (): Promise<JSX.Element> => {
-    const reply = await call("driveReplace", { oldDriveId: drive.driveId, newPath: path.value ?? "" });
+    const request = { oldDriveId: drive.driveId, newPath: path.value ?? "", ...device.request };
+    const reply = await call("driveReplace", request).catch(withWipeCommand(command));
     if (reply.drive?.driveId === drive.driveId)
       return <p>This is the same drive as before. It is in service again, and the server repairs what it missed.</p>;
     return <Following nodes={[drive.node]} done="The drive is replaced, and all its data is on other drives." />;
@@ -89,12 +94,13 @@ function ReplaceForm(props: DriveProps): JSX.Element {
   return (
     <ActionForm
       effect={effect}
-      command={commandLine("admin drive replace", shortId(drive), path.value ?? "DIR")}
-      isReady={path.value !== undefined && !isItself}
+      command={command}
+      isReady={path.value !== undefined && !isItself && device.isReady}
       submit="Replace"
       run={run}
     >
       <Field label="Directory of the new drive" hint={hintOf(drive.node)} {...path.props} />
+      {device.field}
     </ActionForm>
   );
 }

@@ -1,5 +1,5 @@
 /** Each server with its drives, by rack and host. The servers need no majority; their drives do. */
-import type { Disk, Drive, DriveState, Node, NodeRole } from "@cfs/api";
+import type { Disk, Drive, DriveDevice, DriveState, Node, NodeRole } from "@cfs/api";
 import { counted, formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -36,6 +36,21 @@ const roles: Readonly<Record<NodeRole, string>> = {
 const fewServers = 12;
 const pageServers = 24;
 
+const wayText = (way: string, problem: string): string => sentence(problem === "" ? `it uses ${way}` : `no ${way}: ${problem}`);
+
+function DeviceLines({ device }: { readonly device: DriveDevice }): JSX.Element {
+  return (
+    <>
+      <small>
+        Raw device <bdi>{shown(device.path)}</bdi>
+      </small>
+      <small>
+        {wayText("NVMe passthrough", device.passthroughProblem)} {wayText("write streams", device.streamsProblem)}
+      </small>
+    </>
+  );
+}
+
 function DriveRow({ drive, disks }: { readonly drive: Drive; readonly disks: readonly Disk[] }): JSX.Element {
   const { path, usedBytes, capacityBytes, fragmentBytes, reason } = drive;
   const [tone, word] = driveStates[drive.state] ?? driveStates.DRIVE_UNKNOWN;
@@ -57,6 +72,7 @@ function DriveRow({ drive, disks }: { readonly drive: Drive; readonly disks: rea
       <Meter part={usedBytes} whole={capacityBytes} tone={tone === "critical" ? "plain" : toneOfFullness(usedBytes, capacityBytes)} />
       <small>{facts.join(" · ")}</small>
       {reason !== "" && drive.state !== "DRIVE_AWAY" && <small>{sentence(reason)}</small>}
+      {drive.device && <DeviceLines device={drive.device} />}
       {disks.map((disk) => (
         <DiskLine key={`${disk.device} ${disk.serial}`} disk={disk} />
       ))}
