@@ -155,6 +155,36 @@ fn file_system_of<'a>(info: &str, mounts: &'a str) -> Option<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::maps::{Extent, Maps};
+    use crate::reports::Reports;
+    use cfs_uring::Wake;
+    use std::os::fd::AsRawFd;
+
+    #[test]
+    fn a_read_of_a_device_counts_only_if_its_places_have_stayed() {
+        let Ok(mut reactor) = Reactor::open(1, false) else { return eprintln!("skipped: this machine refuses io_uring") };
+        let (device, maps) = (std::fs::File::open("/dev/zero").expect("a device"), Arc::new(Maps::new(1 << 20)));
+        let loan = Arc::new(Loan::new(device.as_raw_fd(), Some(Arc::clone(&maps)), 1, None, Arc::new(Reports::new().expect("a signal"))));
+        let extents = [(0, 9), (1, 5), (2, 7)].map(|(logical, block)| Extent { block, logical, count: 1 });
+        // A punch beside the read, and one inside it.
+        for (kept, expected) in [(&extents[..2], 8192), (&extents[1..], -i64::from(libc::EIO))] {
+            maps.set(3, extents.into());
+            let mut bytes = vec![1; 8192];
+            let (view, pieces) = (ForeignView { address: bytes.as_mut_ptr(), length: bytes.len() }, maps.locate(3, 0, bytes.len()));
+            // SAFETY: the bytes stay until the read is over.
+            let mut read = unsafe { Container::on_device(Arc::clone(&loan), 3, pieces.expect("places"), view, 0, &mut reactor) };
+            maps.set(3, kept.into());
+            let (mut outcome, mut wakes) = (None, Vec::new());
+            while outcome.is_none() {
+                reactor.wait(None, &mut wakes).expect("a wait");
+                if let Some(Wake::Transferred { result, .. }) = wakes.pop() {
+                    // SAFETY: as above.
+                    outcome = unsafe { read.advance(result, Some((0, view)), &mut reactor) }.result;
+                }
+            }
+            assert_eq!((outcome, bytes[8191]), (Some(expected), 0));
+        }
+    }
 
     #[test]
     fn the_mount_of_a_descriptor_names_its_file_system() {
