@@ -2,7 +2,7 @@
 //!
 //! Invariant: rustls gets no byte behind the record that ends the handshake.
 
-use crate::records::{HEADER_BYTES, Records, Schedule, record_bytes};
+use crate::records::{HEADER_BYTES, Records, Schedule, Secrets, record_bytes};
 use rustls::client::UnbufferedClientConnection;
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, UnbufferedStatus};
@@ -78,14 +78,14 @@ impl Handshake {
         outcome
     }
 
-    /// With the certificates of the peer in DER.
-    pub(crate) fn finish(self) -> Result<(Records, Vec<Vec<u8>>), Error> {
+    /// With the certificates of the peer in DER, and the sending key of the records.
+    pub(crate) fn finish(self) -> Result<(Records, Vec<Vec<u8>>, Secrets), Error> {
         let chain = self.common().peer_certificates().unwrap_or_default().iter().map(|certificate| certificate.to_vec()).collect();
         let (secrets, schedule) = match self.side {
             Side::Client(client) => client.dangerous_into_kernel_connection().map(|(secrets, rest)| (secrets, Schedule::Client(rest))),
             Side::Server(server) => server.dangerous_into_kernel_connection().map(|(secrets, rest)| (secrets, Schedule::Server(rest))),
         }?;
-        Ok((Records::new(secrets, schedule)?, chain))
+        Ok((Records::new(&secrets, schedule)?, chain, secrets.tx))
     }
 }
 

@@ -7,6 +7,7 @@
 mod callbacks;
 mod handshake;
 mod inbox;
+mod kernel;
 mod nghttp2;
 mod records;
 mod sends;
@@ -18,6 +19,7 @@ mod tls;
 mod window;
 
 pub use handshake::Handshake;
+pub use kernel::kernel_tls_obstacle;
 pub use sends::{Sends, Sockets};
 pub use session::{Session, Settings};
 pub use sieve::{Catcher, Request, Verdict, message_start, push_varint};

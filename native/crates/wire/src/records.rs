@@ -22,17 +22,22 @@ pub const HEADER_BYTES: usize = 5;
 const TAG_BYTES: usize = 16;
 pub const SEALED_BYTES_MAX: usize = HEADER_BYTES + RECORD_BYTES + 256;
 /// AES-GCM allows 2^24.5 full records for one key. These are 128 GiB.
-const RECORDS_PER_KEY: u64 = 1 << 23;
+pub const RECORDS_PER_KEY: u64 = 1 << 23;
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Messages, warnings and empty records in a row. A new key costs the peer only 27 bytes.
 const IDLE_COUNT_MAX: usize = 32;
 
-const ALERT: u8 = 21;
-const HANDSHAKE: u8 = 22;
+pub const ALERT: u8 = 21;
+pub const HANDSHAKE: u8 = 22;
 const DATA: u8 = 23;
 const NEW_SESSION_TICKET: u8 = 4;
 const KEY_UPDATE: u8 = 24;
 const FATAL: u8 = 2;
+/// It asks for no new key of the peer.
+pub const OWN_KEY_UPDATE: [u8; 5] = [KEY_UPDATE, 0, 0, 1, 0];
+
+/// A key, with the number of its next record.
+pub type Secrets = (u64, ConnectionTrafficSecrets);
 
 /// With the header.
 pub fn record_bytes(header: &[u8; HEADER_BYTES]) -> usize {
@@ -52,16 +57,16 @@ struct Keys {
 }
 
 impl Keys {
-    fn new((sequence, secrets): (u64, ConnectionTrafficSecrets)) -> Result<Self, Error> {
+    fn new((sequence, secrets): &Secrets) -> Result<Self, Error> {
         let unknown = || Error::General("the cipher is unknown".to_owned());
-        let (algorithm, key, iv) = match &secrets {
+        let (algorithm, key, iv) = match secrets {
             ConnectionTrafficSecrets::Aes128Gcm { key, iv } => (&aead::AES_128_GCM, key, iv),
             ConnectionTrafficSecrets::Aes256Gcm { key, iv } => (&aead::AES_256_GCM, key, iv),
             ConnectionTrafficSecrets::Chacha20Poly1305 { key, iv } => (&aead::CHACHA20_POLY1305, key, iv),
             _ => return Err(unknown()),
         };
         let key = LessSafeKey::new(UnboundKey::new(algorithm, key.as_ref()).map_err(|_| unknown())?);
-        Ok(Self { key, iv: iv.as_ref().try_into().map_err(|_| unknown())?, sequence })
+        Ok(Self { key, iv: iv.as_ref().try_into().map_err(|_| unknown())?, sequence: *sequence })
     }
 
     fn next_nonce(&mut self) -> Result<Nonce, Error> {
@@ -103,11 +108,11 @@ pub struct Records {
 }
 
 impl Records {
-    pub fn new(secrets: ExtractedSecrets, schedule: Schedule) -> Result<Self, Error> {
+    pub fn new(secrets: &ExtractedSecrets, schedule: Schedule) -> Result<Self, Error> {
         Ok(Self {
             schedule,
-            sending: Keys::new(secrets.tx)?,
-            receiving: Keys::new(secrets.rx)?,
+            sending: Keys::new(&secrets.tx)?,
+            receiving: Keys::new(&secrets.rx)?,
             is_update_due: false,
             message: Vec::new(),
             idle_count: 0,
@@ -141,25 +146,29 @@ impl Records {
     }
 
     fn update_own_key(&mut self, output: &mut Vec<u8>) -> Result<(), Error> {
-        self.sending.seal(HANDSHAKE, output, |output| output.extend([KEY_UPDATE, 0, 0, 1, 0]))?;
-        self.sending = Keys::new(match &mut self.schedule {
-            Schedule::Client(schedule) => schedule.update_tx_secret(),
-            Schedule::Server(schedule) => schedule.update_tx_secret(),
-        }?)?;
-        self.is_update_due = false;
+        self.sending.seal(HANDSHAKE, output, |output| output.extend(OWN_KEY_UPDATE))?;
+        self.sending = Keys::new(&self.next_own_secrets()?)?;
         Ok(())
     }
 
-    /// Tells the peer why the connection ends, unless the peer has ended it.
+    pub fn is_update_due(&self) -> bool {
+        self.is_update_due
+    }
+
+    /// For what follows a KeyUpdate of ours.
+    pub fn next_own_secrets(&mut self) -> Result<Secrets, Error> {
+        self.is_update_due = false;
+        match &mut self.schedule {
+            Schedule::Client(schedule) => schedule.update_tx_secret(),
+            Schedule::Server(schedule) => schedule.update_tx_secret(),
+        }
+    }
+
+    /// Tells the peer why the connection ends.
     pub fn seal_alert(&mut self, error: &Error, output: &mut Vec<u8>) {
-        let description = match error {
-            Error::AlertReceived(_) => return,
-            Error::DecryptError => AlertDescription::BadRecordMac,
-            Error::PeerSentOversizedRecord => AlertDescription::RecordOverflow,
-            _ => AlertDescription::UnexpectedMessage,
-        };
+        let Some(alert) = alert_of(error) else { return };
         // The connection ends in any case.
-        let _ = self.sending.seal(ALERT, output, |output| output.extend([FATAL, description.into()]));
+        let _ = self.sending.seal(ALERT, output, |output| output.extend(alert));
     }
 
     /// Decrypts the first record in place. Returns its length and that of its data, which follows
@@ -215,7 +224,7 @@ impl Records {
                 // What follows in its record would have the old key.
                 (KEY_UPDATE, Some(&[is_requested @ (0 | 1)])) if self.message.len() == length => {
                     self.is_update_due |= is_requested == 1;
-                    self.receiving = Keys::new(match &mut self.schedule {
+                    self.receiving = Keys::new(&match &mut self.schedule {
                         Schedule::Client(schedule) => schedule.update_rx_secret(),
                         Schedule::Server(schedule) => schedule.update_rx_secret(),
                     }?)?;
@@ -229,10 +238,21 @@ impl Records {
     }
 }
 
+/// None: the peer has ended the connection.
+pub fn alert_of(error: &Error) -> Option<[u8; 2]> {
+    let description = match error {
+        Error::AlertReceived(_) => return None,
+        Error::DecryptError => AlertDescription::BadRecordMac,
+        Error::PeerSentOversizedRecord => AlertDescription::RecordOverflow,
+        _ => AlertDescription::UnexpectedMessage,
+    };
+    Some([FATAL, description.into()])
+}
+
 fn unexpected(what: &str) -> Error {
     Error::General(format!("the peer has sent {what}"))
 }
 
 #[cfg(test)]
 #[path = "records_tests.rs"]
-mod tests;
+pub(crate) mod tests;

@@ -9,7 +9,7 @@ use rustls::{ClientConnection, Connection, ServerConnection};
 use std::io::{Read, Write};
 use std::sync::Arc;
 
-fn below(state: &mut u64, end: usize) -> usize {
+pub fn below(state: &mut u64, end: usize) -> usize {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     (*state >> 33) as usize % end
 }
@@ -24,7 +24,7 @@ fn pem(label: &str, bytes: &[u8]) -> String {
 }
 
 /// A new key, and a certificate that has nothing but its public part.
-fn key_and_chain() -> (String, String) {
+pub fn key_and_chain() -> (String, String) {
     let (random, algorithm) = (ring::rand::SystemRandom::new(), &ECDSA_P256_SHA256_ASN1_SIGNING);
     let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
     let pair = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
@@ -59,7 +59,7 @@ fn connect(seed: &mut u64) -> (Records, Connection, Vec<u8>) {
         input.drain(..count);
     }
     assert_eq!(deliver(&mut peer, &mut output), Ok(Vec::new()));
-    let (records, peer_chain) = own.finish().unwrap();
+    let (records, peer_chain, _) = own.finish().unwrap();
     assert_eq!(pem("CERTIFICATE", &peer_chain[0]), chain);
     (records, peer, input)
 }

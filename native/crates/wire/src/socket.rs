@@ -2,10 +2,12 @@
 //!
 //! `queue` takes everything, and `flush` writes what the kernel takes. The caller queues nothing
 //! more while the socket is blocked, which bounds the queue.
-//! Invariant: only reads report a failure. So the last bytes of a peer that has gone are not lost.
+//! Invariants: only reads report a failure. So the last bytes of a peer that has gone are not lost.
+//! With TLS, the output has plain bytes only while the kernel encrypts.
 
 use crate::handshake::Handshake;
-use crate::records::{HEADER_BYTES, RECORD_BYTES, Records, SEALED_BYTES_MAX};
+use crate::kernel::{KernelTls, hand_over};
+use crate::records::{HEADER_BYTES, RECORD_BYTES, Records, SEALED_BYTES_MAX, Secrets};
 use rustls::{AlertDescription, InvalidMessage};
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -44,6 +46,8 @@ enum Tls {
     None,
     Handshake(Box<Handshake>),
     Open(Box<Records>),
+    /// Open, and the kernel encrypts.
+    Kernel(Box<KernelTls>),
     /// Nothing is sent or delivered any more.
     Failed(rustls::Error),
 }
@@ -96,6 +100,8 @@ pub struct Socket {
     is_lending: bool,
     /// Nothing is written until `take_back`.
     is_lent: bool,
+    is_kernel_wanted: bool,
+    kernel_refusal: Option<String>,
 }
 
 impl Socket {
@@ -116,7 +122,20 @@ impl Socket {
             is_blocked: false,
             is_lending: false,
             is_lent: false,
+            is_kernel_wanted: false,
+            kernel_refusal: None,
         }
+    }
+
+    /// The kernel is to encrypt after the handshake. Only if there is no `kernel_tls_obstacle`.
+    pub fn with_kernel_tls(mut self, is_wanted: bool) -> Self {
+        self.is_kernel_wanted = is_wanted;
+        self
+    }
+
+    /// Why the kernel does not encrypt, although that was wanted.
+    pub fn kernel_refusal(&self) -> Option<String> {
+        self.kernel_refusal.clone()
     }
 
     pub fn fd(&self) -> RawFd {
@@ -143,8 +162,10 @@ impl Socket {
         self.is_lending = is_lending;
     }
 
+    /// Kernel TLS refuses zero-copy sends, and has to see each write.
     fn has_loan(&self) -> bool {
-        self.is_lending && !self.is_lent && self.written_bytes == 0 && self.output.len() >= LENT_BYTES_MIN
+        let is_large = self.written_bytes == 0 && self.output.len() >= LENT_BYTES_MIN;
+        self.is_lending && !self.is_lent && is_large && !matches!(self.tls, Tls::Kernel(_))
     }
 
     /// The owner sends the result, and then calls `take_back`. `memory` takes the next output.
@@ -186,7 +207,7 @@ impl Socket {
 
     pub fn queue(&mut self, pieces: &[IoSlice]) {
         let queued = match &mut self.tls {
-            Tls::None => return pieces.iter().for_each(|piece| self.output.extend_from_slice(piece)),
+            Tls::None | Tls::Kernel(_) => return pieces.iter().for_each(|piece| self.output.extend_from_slice(piece)),
             Tls::Open(records) => records.seal(pieces, &mut self.output),
             Tls::Handshake(_) => Err(rustls::Error::HandshakeNotComplete),
             Tls::Failed(_) => return,
@@ -203,7 +224,12 @@ impl Socket {
             return;
         }
         while self.written_bytes < self.output.len() {
-            match (&*self.stream).write(&self.output[self.written_bytes..]).map_err(|error| error.kind()) {
+            let rest = &self.output[self.written_bytes..];
+            let written = match &mut self.tls {
+                Tls::Kernel(kernel) => kernel.write(&self.stream, rest),
+                _ => (&*self.stream).write(rest),
+            };
+            match written.map_err(|error| error.kind()) {
                 Ok(count) => self.written_bytes += count,
                 Err(ErrorKind::Interrupted) => {}
                 Err(ErrorKind::WouldBlock) => break,
@@ -217,6 +243,9 @@ impl Socket {
         if !self.is_blocked {
             self.output.clear();
             self.written_bytes = 0;
+            if let Tls::Kernel(kernel) = &mut self.tls {
+                self.is_blocked = kernel.may_hold_back(&self.stream);
+            }
         }
     }
 
@@ -250,9 +279,11 @@ impl Socket {
 
     /// Returns how many bytes it has used, and where their content lies.
     fn take(&mut self, bytes: &mut [u8]) -> Result<(usize, Range<usize>), rustls::Error> {
+        let place = |opened: Option<(usize, usize)>| opened.map_or((0, 0..0), |(count, data)| (count, HEADER_BYTES..HEADER_BYTES + data));
         match &mut self.tls {
             Tls::None => Ok((bytes.len().min(RECORD_BYTES), 0..bytes.len().min(RECORD_BYTES))),
-            Tls::Open(records) => Ok(records.open(bytes)?.map_or((0, 0..0), |(count, data)| (count, HEADER_BYTES..HEADER_BYTES + data))),
+            Tls::Open(records) => records.open(bytes).map(place),
+            Tls::Kernel(kernel) => kernel.open(bytes).map(place),
             Tls::Failed(error) => Err(error.clone()),
             Tls::Handshake(_) if bytes.is_empty() => Ok((0, 0..0)),
             Tls::Handshake(handshake) => {
@@ -260,17 +291,38 @@ impl Socket {
                 if handshake.is_complete()
                     && let Tls::Handshake(handshake) = std::mem::replace(&mut self.tls, Tls::Failed(rustls::Error::HandshakeNotComplete))
                 {
-                    let (records, chain) = handshake.finish()?;
-                    (self.tls, self.peer_chain) = (Tls::Open(Box::new(records)), chain);
+                    let (records, chain, secrets) = handshake.finish()?;
+                    (self.tls, self.peer_chain) = (self.choose_sender(records, &secrets), chain);
                 }
                 Ok((count, 0..0))
             }
         }
     }
 
+    /// Either the records or the kernel use the key, and never both.
+    fn choose_sender(&mut self, records: Records, secrets: &Secrets) -> Tls {
+        if self.is_kernel_wanted {
+            // The kernel would encrypt the end of the handshake a second time.
+            self.flush();
+            // A write has failed if the socket has no peer any more.
+            let full = || self.stream.peer_addr().ok().map(|_| "the socket was full at the end of the handshake".to_owned());
+            match if self.is_blocked { Err(full()) } else { hand_over(&self.stream, secrets) } {
+                Ok(handed) => return Tls::Kernel(Box::new(KernelTls::new(records, handed))),
+                Err(refusal) => self.kernel_refusal = refusal,
+            }
+        }
+        Tls::Open(Box::new(records))
+    }
+
     fn fail(&mut self, error: rustls::Error, was_handshaking: bool) -> Failure {
-        if let Tls::Open(mut records) = std::mem::replace(&mut self.tls, Tls::Failed(error.clone())) {
-            records.seal_alert(&error, &mut self.output);
+        match std::mem::replace(&mut self.tls, Tls::Failed(error.clone())) {
+            Tls::Open(mut records) => records.seal_alert(&error, &mut self.output),
+            Tls::Kernel(kernel) => {
+                // Nothing counts the records from now on, and the key may be an old one.
+                (self.output, self.written_bytes) = (Vec::new(), 0);
+                kernel.send_alert(&self.stream, &error);
+            }
+            _ => {}
         }
         // The alert tells the peer what was wrong.
         self.flush();
@@ -316,3 +368,7 @@ impl Drop for Socket {
 fn failure_of(error: io::Error) -> Failure {
     error.raw_os_error().map_or_else(|| Failure::Tls(error.to_string()), Failure::Errno)
 }
+
+#[cfg(test)]
+#[path = "kernel_tests.rs"]
+mod kernel_tests;
