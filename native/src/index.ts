@@ -11,7 +11,7 @@ export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
 // Between machines
 export { listenForDatagrams } from "./datagram.ts";
 export type { Datagram } from "./datagram.ts";
-export { setWindowBudget, WireSession } from "./wire.ts";
+export { kernelTlsObstacle, setWindowBudget, WireSession } from "./wire.ts";
 export type { ThreadSockets, WireDriver, WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { NativeAppends } from "./appends.ts";
 export type { AppendsLink, JournalEnd, LentGroup, LoanNews } from "./appends.ts";

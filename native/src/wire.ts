@@ -17,6 +17,8 @@ export type ThreadSockets = "epoll" | "zeroCopy";
 export interface WireOptions {
   readonly isServer: boolean;
   readonly isSecure: boolean;
+  /** The kernel is to encrypt what is sent. Only if there is no `kernelTlsObstacle`. */
+  readonly isKernelTlsWanted: boolean;
   /** Texts in PEM. Both are empty for a client without a certificate. */
   readonly key: string;
   readonly chain: string;
@@ -31,6 +33,7 @@ interface Binding {
   nextEvent(): number;
   text(): string;
   peerChain(): Buffer[];
+  kernelTlsRefusal(): string | null;
   request(headers: string): number;
   respond(id: number, headers: string, hasBody: boolean): void;
   write(id: number, views: readonly Uint8Array[], skipBytes: number): number;
@@ -46,6 +49,7 @@ interface Binding {
 interface WireAddon {
   readonly WireBinding: new (fd: number, options: WireOptions, scratch: Uint8Array, onReady: () => void) => Binding;
   setWindowBudget(bytes: number): void;
+  kernelTlsObstacle(): string | null;
 }
 
 const events = { none: 0, came: 1, room: 2, headers: 3, ended: 4, closed: 5, opened: 6, pong: 7, goingAway: 8, lost: 9 } as const;
@@ -97,6 +101,11 @@ export function setWindowBudget(bytes: number): void {
   (loadAddon() as WireAddon).setWindowBudget(bytes);
 }
 
+/** Why this machine cannot use kernel TLS, or null. It tries that on the loopback interface. */
+export function kernelTlsObstacle(): string | null {
+  return (loadAddon() as WireAddon).kernelTlsObstacle();
+}
+
 export class WireSession {
   readonly #binding: Binding;
   readonly #handlers: WireSessionHandlers;
@@ -113,6 +122,11 @@ export class WireSession {
     this.#handlers = handlers;
     this.#binding = new (loadAddon() as WireAddon).WireBinding(fd, options, this.#scratch, this.#takeEvents);
     this.#wake();
+  }
+
+  /** Why the kernel does not encrypt for an open session, although that was wanted. */
+  get kernelTlsRefusal(): string | null {
+    return this.#binding.kernelTlsRefusal();
   }
 
   /** The session must be open. */

@@ -31,6 +31,7 @@ const NUMBERS_BYTES: usize = 16;
 pub struct WireOptions {
     pub is_server: bool,
     pub is_secure: bool,
+    pub is_kernel_tls_wanted: bool,
     /// Key and chain are empty for a client without a certificate.
     pub key: String,
     pub chain: String,
@@ -155,8 +156,9 @@ impl WireBinding {
         if fd < 0 || length <= NUMBERS_BYTES {
             return Err(Error::from_reason("a session needs an open socket and a scratch"));
         }
-        let WireOptions { is_server, is_secure, key, chain, stream_window_bytes, session_window_bytes, frame_bytes_max, streams_max } =
-            options;
+        let WireOptions {
+            is_server, is_secure, key, chain, stream_window_bytes, session_window_bytes, frame_bytes_max, streams_max, ..
+        } = options;
         let credentials = Credentials { key: &key, chain: &chain };
         let tls =
             is_secure.then(|| if is_server { tls_server(&credentials) } else { tls_client((!key.is_empty()).then_some(&credentials)) });
@@ -166,7 +168,8 @@ impl WireBinding {
         stream.set_nodelay(true)?;
         let watch = Watch::new(env.raw(), stream.as_raw_fd(), on_ready.raw())?;
         let settings = Settings { is_server, stream_window_bytes, session_window_bytes, frame_bytes_max, streams_max };
-        let session = RefCell::new(Some(Session::new(Socket::new(stream, tls), &settings)));
+        let socket = Socket::new(stream, tls).with_kernel_tls(options.is_kernel_tls_wanted);
+        let session = RefCell::new(Some(Session::new(socket, &settings)));
         let watched = Rc::new(WatchedSession {
             tap: OnceCell::new(),
             held: Cell::new(None),
@@ -208,6 +211,11 @@ impl WireBinding {
     #[napi]
     pub fn peer_chain(&self) -> Vec<Buffer> {
         self.watched.with(|session| session.socket().peer_chain()).into_iter().map(Buffer::from).collect()
+    }
+
+    #[napi]
+    pub fn kernel_tls_refusal(&self) -> Option<String> {
+        self.watched.with(|session| session.socket().kernel_refusal())
     }
 
     #[napi]
@@ -312,6 +320,11 @@ impl WireBinding {
 #[napi]
 pub fn set_window_budget(bytes: u32) {
     cfs_wire::set_window_budget(bytes as usize);
+}
+
+#[napi]
+pub fn kernel_tls_obstacle() -> Option<String> {
+    cfs_wire::kernel_tls_obstacle()
 }
 
 fn encode(event: Event) -> (i32, [i32; 3], String) {

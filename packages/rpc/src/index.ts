@@ -2,6 +2,7 @@
 export { NetworkTransport } from "./network-transport.ts";
 export { TransportChoice, transportModes } from "./transport-choice.ts";
 export type { ConnectionReport, TransportMode, TransportOptions, TransportUse } from "./transport-choice.ts";
+export { isKernelTlsOn, kernelTlsCure } from "./kernel-tls.ts";
 export { discardConnection, firstToConnect } from "./first-to-connect.ts";
 export { Relay } from "./relay.ts";
 export type { RelayReport } from "./relay.ts";

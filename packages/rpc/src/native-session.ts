@@ -13,6 +13,7 @@ import type { Clock } from "@cfs/core";
 import { WireSession } from "@cfs/native";
 import type { WireHeaders, WireLoss, WireOptions, WireStream } from "@cfs/native";
 import { KeepAlive } from "./keep-alive.ts";
+import type { KernelTls } from "./kernel-tls.ts";
 import { limits } from "./limits.ts";
 import { fromNodeError, notHttp2Text, notTlsText } from "./node-error.ts";
 import { chainMax, chainText } from "./security.ts";
@@ -25,6 +26,8 @@ export interface NativeSessionParts {
   readonly peer: string;
   /** Null: no TLS. */
   readonly security: { readonly credentials: Credentials | null } | null;
+  /** Null: this process encrypts. */
+  readonly kernelTls: KernelTls | null;
   /** Gets the certificates of the peer before any call. If it throws, the session ends. */
   readonly onOpened: (chain: readonly X509Certificate[]) => void;
   /** Null at a client. */
@@ -91,7 +94,9 @@ export class NativeSession {
     this.#wire.cut();
   }
 
-  #opened({ onOpened }: NativeSessionParts, chain: readonly Buffer[]): void {
+  #opened({ onOpened, kernelTls }: NativeSessionParts, chain: readonly Buffer[]): void {
+    const refusal = kernelTls && this.#wire.kernelTlsRefusal;
+    if (refusal !== null) kernelTls?.onRefused(refusal);
     try {
       onOpened(chain.slice(0, chainMax).map(parseCertificate));
       this.#keepAlive.start();
@@ -114,11 +119,12 @@ function descriptorOf(socket: Socket): number {
   return (Reflect.get(socket, "_handle") as { readonly fd: number } | null)?.fd ?? -1;
 }
 
-function wireOptionsOf({ security, onRequest }: NativeSessionParts): WireOptions {
+function wireOptionsOf({ security, onRequest, kernelTls }: NativeSessionParts): WireOptions {
   const credentials = security?.credentials ?? null;
   return {
     isServer: onRequest !== null,
     isSecure: security !== null,
+    isKernelTlsWanted: kernelTls !== null,
     key: credentials?.key ?? "",
     chain: credentials === null ? "" : chainText(credentials),
     streamWindowBytes: limits.streamWindowBytes,

@@ -66,7 +66,7 @@ export interface RelayedConnection {
 export const defaultKeepAliveMs = 5000;
 export const defaultCloseTimeoutMs = 2000;
 
-/** A fabric would need the direct way. */
+/** A fabric would need the direct way, and no card sees the socket of a tunnel. */
 const tunnelChoice = new TransportChoice("comes through a relay");
 
 export class NetworkTransport implements Transport {
@@ -208,6 +208,7 @@ export class NetworkTransport implements Transport {
       {
         ...parts,
         clock: this.#clock,
+        kernelTls: choice.kernelTls,
         onRequest: null,
         onClosed: () => reject(session.failure ?? new CfsError("UNREACHABLE", `${peer} closed the connection before it answered`)),
         onOpened: (chain) => {

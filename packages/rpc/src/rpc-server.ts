@@ -222,6 +222,7 @@ export class RpcServer implements Listener {
         socket,
         peer,
         security,
+        kernelTls: this.#choice.kernelTls,
         onOpened: ([certificate = null]) => {
           cancelCut();
           this.#sessions.set(session, security?.meet(certificate, peer) ?? null);

@@ -9,6 +9,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { CfsError } from "@cfs/core";
 import type { Fabric, FabricParts, Meeting } from "./fabric/fabric.ts";
 import type { Provider } from "./fabric/providers.ts";
+import { openKernelTls } from "./kernel-tls.ts";
+import type { KernelTls } from "./kernel-tls.ts";
 import type { Connection, StreamService } from "./transport.ts";
 
 export const transportModes = ["auto", "fabric", "tcp"] as const;
@@ -57,31 +59,35 @@ function defaultMode(): TransportMode {
 export class TransportChoice {
   /** The operator asks for libfabric, so connections skip the local stream. */
   readonly isForced: boolean;
+  /** Null: connections encrypt in user space. */
+  readonly kernelTls: KernelTls | null;
   /** The open connections that this process has accepted. Its server keeps the list. */
   readonly accepted: Map<Connection, Joined & { readonly service: StreamService }> = new Map();
   /** A text says why there is none. It follows the words "the server" or "the peer". */
   readonly #fabric: Fabric | string;
 
-  constructor(fabric: Fabric | string = "runs with --transport tcp", isForced = false) {
+  constructor(fabric: Fabric | string = "runs with --transport tcp", isForced = false, kernelTls: KernelTls | null = null) {
     this.#fabric = fabric;
     this.isForced = isForced;
+    this.kernelTls = kernelTls;
   }
 
   /** It can block for a part of a second, so call it before the process serves anything. */
   static async open(parts: FabricParts, options: TransportOptions): Promise<TransportChoice> {
     const { transport = defaultMode() } = options;
-    if (transport === "tcp") return new TransportChoice();
+    const kernelTls = openKernelTls(parts.logger);
+    if (transport === "tcp") return new TransportChoice(undefined, false, kernelTls);
     const hasDevice = existsSync(devicesPath) && readdirSync(devicesPath).length > 0;
-    if (transport === "auto" && !hasDevice) return new TransportChoice("has no RDMA device");
+    if (transport === "auto" && !hasDevice) return new TransportChoice("has no RDMA device", false, kernelTls);
     const { Fabric } = await import("./fabric/fabric.ts");
     try {
-      return new TransportChoice(new Fabric(parts, { ...options, transport }), transport === "fabric");
+      return new TransportChoice(new Fabric(parts, { ...options, transport }), transport === "fabric", kernelTls);
     } catch (cause) {
       const why = `cannot use libfabric: ${CfsError.from(cause).text}`;
       const next = "install libfabric (Debian: libfabric1) and check it with fi_info, or use --transport tcp";
       if (transport === "fabric") throw new CfsError("NO_DEVICE", `this machine ${why}`, { cause, details: { next } });
       parts.logger.warn("this machine has an RDMA device, but connections use TCP", { reason: why, next });
-      return new TransportChoice(why);
+      return new TransportChoice(why, false, kernelTls);
     }
   }
 

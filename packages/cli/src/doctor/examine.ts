@@ -13,6 +13,7 @@ import { diskFindings } from "./disks.ts";
 import { areUnused, driveFindings, vanishedFindings } from "./drives.ts";
 import { type Finding, warning } from "./finding.ts";
 import { diskAccessFinding, fuseFeatureFindings, fuseFinding } from "./kernel.ts";
+import { kernelTlsFindings } from "./kernel-tls.ts";
 import { limitFindings, memoryFinding } from "./limits.ts";
 import { isTaken, portFindings } from "./ports.ts";
 import { chooseMounted, serverFindings } from "./servers.ts";
@@ -77,6 +78,7 @@ export async function examine({ server: named, s3, s3Endpoint, ...flags }: Docto
   const own = servers.find(({ isRunning }) => isRunning) ?? servers[0] ?? null;
   const memory = memoryFinding(undefined, Math.max(1, servers.length));
   const found = [fuseFinding(own === null), ...fuseFeatureFindings(), await diskAccessFinding(), memory];
+  found.push(...(await kernelTlsFindings()));
   if (own !== null)
     found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || own.address === null))));
   const paths = servers.flatMap(({ data }) => data);
