@@ -26,17 +26,19 @@ export interface GuestOptions {
   readonly memoryMiB?: number;
   /** More arguments for QEMU, such as disks. */
   readonly hardware?: readonly string[];
+  /** A folder like .toolchain/guest, with another kernel. */
+  readonly image?: string;
 }
 
 const qemu = "/usr/bin/qemu-system-x86_64";
 const checkout = join(import.meta.dirname, "../../../..");
 /** scripts/setup/guest-kernel.mjs fills it. */
-const image = join(checkout, ".toolchain/guest");
+const usualImage = join(checkout, ".toolchain/guest");
 
 /** Null when guests can run here. */
 export function whyNoGuests(): string | null {
   if (process.getuid?.() !== 0) return "it needs root";
-  const missing = [qemu, join(image, "initramfs"), "/dev/net/tun"].find((path) => !existsSync(path));
+  const missing = [qemu, join(usualImage, "initramfs"), "/dev/net/tun"].find((path) => !existsSync(path));
   return missing === undefined ? null : `${missing} is missing`;
 }
 
@@ -64,7 +66,7 @@ rm -rf "$directory"
 `;
 
 /** Reads the numbers of scripts from the second serial port, and reports their exit codes there. */
-function initScript({ directory, address, hostAddress }: Guest, modules: readonly string[]): string {
+function initScript({ directory, address, hostAddress }: Guest, modules: readonly string[], image: string): string {
   return `#!/bin/bash
 set -e
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOST=${hostAddress} SHARED=${directory} HOME=/tmp
@@ -108,13 +110,13 @@ export class Guest {
   readonly #waiting = new Map<number, (code: number | null) => void>();
   #jobCount = 0;
 
-  private constructor({ modules = [], namespace, memoryMiB = 512, hardware = [] }: GuestOptions) {
+  private constructor({ modules = [], namespace, memoryMiB = 512, hardware = [], image = usualImage }: GuestOptions) {
     // RFC 2544 reserves these addresses for tests.
     const [third, fourth] = [randomInt(256), 4 * randomInt(64)];
     this.hostAddress = `198.19.${third}.${fourth + 1}`;
     this.address = `198.19.${third}.${fourth + 2}`;
     chmodSync(this.directory, 0o755);
-    writeFileSync(join(this.directory, "init"), initScript(this, modules), { mode: 0o755 });
+    writeFileSync(join(this.directory, "init"), initScript(this, modules, image), { mode: 0o755 });
     // "ip netns exec" would copy the mounts of other tests, and keep them alive after their umount.
     const inside = namespace === undefined ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
     const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`, image, ...hardware];
