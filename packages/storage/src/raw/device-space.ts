@@ -26,7 +26,7 @@ export interface DeviceSpaceParts {
   readonly logger: Pick<Logger, "error">;
 }
 
-/** Frees of so long a time share the writes of their tables and their discards, unless somebody waits. */
+/** The frees of this time share their tables and discards, unless somebody waits for them. */
 const gatherMs = 100;
 
 export class DeviceSpace {
