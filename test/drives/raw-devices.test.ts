@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdir, open, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Drive, StatusReply } from "@cfs/api";
+import { areDrivesThere } from "@cfs/server";
 import type { NodeDetails } from "@cfs/server";
 import { TestDevice, whyNoDrives, withCluster } from "@cfs/testkit";
 import type { Cluster, ClusterMount, TestNode } from "@cfs/testkit";
@@ -115,8 +116,11 @@ describe.skipIf(reason !== null)("raw devices", () => {
       await cluster.stopServer();
       const names = [first.path, second.path];
       await Promise.all([first.detach(), second.detach()]);
+      const areThere = () => areDrivesThere([0, 1, 2].map((at) => run.drive(at).path));
       await second.attach();
+      expect(await areThere(), "a boot waits for the last device").toBe(false);
       await first.attach();
+      expect(await areThere()).toBe(true);
       expect([first.path, second.path]).not.toEqual(names);
       // The first label and a copy of the table of one device; a few fragments of another.
       await shell('dd if=/dev/zero of="$1" bs=1M count=9 conv=fsync status=none', first.path);

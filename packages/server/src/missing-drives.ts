@@ -11,6 +11,7 @@ import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { mustHaveHome, readRegistry } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
+import { isDeviceMissing } from "@cfs/storage";
 import { noteCluster } from "./cluster-note.ts";
 import { notedLoneDrive } from "./lone-drive-note.ts";
 import type { NodeOptions } from "./node-parts.ts";
@@ -50,9 +51,17 @@ export async function mustHaveLastWrites(logger: Logger, { home, degraded, isUna
   if (loneId === undefined) throw refusal(`a drive is missing, and nothing shows that the others have the last writes: ${names.join()}`);
 }
 
-async function identityIn(path: string): Promise<{ readonly nodeId?: string; readonly driveId?: string }> {
+interface Identity {
+  readonly nodeId?: string;
+  readonly driveId?: string;
+  readonly device?: unknown;
+}
+
+/** A directory whose raw device is missing is no drive yet. */
+async function identityIn(path: string): Promise<Identity> {
   try {
-    return { ...(JSON.parse(await readFile(join(path, "identity.json"), "utf8")) as object) };
+    const { driveId, ...rest }: Identity = { ...(JSON.parse(await readFile(join(path, "identity.json"), "utf8")) as object) };
+    return driveId === undefined || (await isDeviceMissing(rest.device, path)) ? rest : { ...rest, driveId };
   } catch {
     return {};
   }

@@ -53,6 +53,7 @@ export type { PreparedDrive, DriveOwner, DriveParts } from "./device/drive.ts";
 export { AbandonableIo } from "./device/abandonable-io.ts";
 export type { AttachedDevice, DeviceFacts, DeviceWish } from "./device/devices.ts";
 export { DeviceIo } from "./raw/device-io.ts";
+export { isDeviceMissing } from "./raw/device-search.ts";
 export { rawDeviceFormat } from "./raw/label-format.ts";
 export { checkNew, devicesOf, Drive, finishFormat, openDrives, probeDrive } from "./device/drive.ts";
 export { readIdentity } from "./device/identity.ts";

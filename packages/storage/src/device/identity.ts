@@ -46,7 +46,7 @@ export interface DeviceName {
   readonly sizeBytes: number;
 }
 
-function isDeviceName(value: unknown): value is DeviceName {
+export function isDeviceName(value: unknown): value is DeviceName {
   const { id, path, sizeBytes } = (value ?? {}) as Readonly<Record<string, unknown>>;
   return (
     typeof id === "string" &&

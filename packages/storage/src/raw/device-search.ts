@@ -8,8 +8,10 @@
  */
 import { CfsError } from "@cfs/core";
 import { crc32c } from "@cfs/native";
+import { isDeviceName } from "../device/identity.ts";
 import type { DeviceName } from "../device/identity.ts";
 import { blockBytes } from "../device/io.ts";
+import { machineDevices } from "./block-devices.ts";
 import type { BlockDevice, BlockDevices } from "./block-devices.ts";
 import { decodeLabel } from "./label-format.ts";
 import type { Label } from "./label-format.ts";
@@ -70,4 +72,13 @@ export async function findDevice(host: BlockDevices, name: DeviceName, drive: st
   const one = found[0] ?? known;
   if (one === null) throw new CfsError("NO_DEVICE", `the device of ${drive} is missing${name.path === "" ? "" : `: ${reason}`}`);
   return one;
+}
+
+/** `name` is the unchecked field of an identity. An open of the drive reports other faults. */
+export async function isDeviceMissing(name: unknown, drive: string): Promise<boolean> {
+  if (!isDeviceName(name)) return false;
+  return await findDevice(machineDevices, name, drive).then(
+    () => false,
+    (reason: unknown) => CfsError.from(reason).code === "NO_DEVICE",
+  );
 }
