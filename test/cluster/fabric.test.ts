@@ -48,5 +48,5 @@ function cfs(provider: string, ...words: string[]): ReturnType<typeof run> {
 test("cfs bench --transport measures what works, and says why the rest does not", { timeout }, async () => {
   const { stdout } = await cfs("shm", "bench", "--transport", "--seconds", "1");
   console.log(stdout);
-  expect(stdout).toMatch(/^tcp with TLS .*B\/s.*\nfabric shm .*B\/s.*\nfabric tcp.* no provider works/m);
+  expect(stdout).toMatch(/^tcp with TLS( .*B\/s.* [\d.]+ [mµ]?s){2} *\nfabric shm .*B\/s.*\nfabric tcp.* no provider works/m);
 });

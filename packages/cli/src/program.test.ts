@@ -72,7 +72,9 @@ test("bench measures every step and leaves nothing behind", async () => {
   const folder = temporaryFolder();
   const { code, out } = await cfs("bench", folder, "--size", "2M", "--files", "3", "--threads", "2", "--seconds", "1", "--json");
   expect(code).toBe(0);
-  const { figures } = JSON.parse(out) as { figures: { name: string; threads: number; value: number; operations: number }[] };
+  const { figures } = JSON.parse(out) as {
+    figures: { name: string; threads: number; value: number; operations: number; latencyUs: { max: number } }[];
+  };
   expect(figures.map((figure) => `${figure.name} ${figure.threads}`)).toEqual([
     "sequential write + fsync 1",
     "sequential read 1",
@@ -81,7 +83,8 @@ test("bench measures every step and leaves nothing behind", async () => {
     ...[1, 2].flatMap((threads) => ["create 4 KiB file", "stat", "unlink"].map((name) => `${name} ${threads}`)),
   ]);
   for (const figure of figures) expect(figure.value, figure.name).toBeGreaterThan(0);
-  expect(figures.at(-1)?.operations).toBe(6);
+  for (const figure of figures) expect(figure.latencyUs.max, figure.name).toBeGreaterThan(0);
+  expect([figures[0]?.operations, figures.at(-1)?.operations]).toEqual([2, 6]);
   expect(readdirSync(folder)).toEqual([]);
 });
 

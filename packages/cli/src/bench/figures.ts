@@ -23,7 +23,6 @@ function mergedLatencies(results: readonly JobResult[]): Float64Array {
 export interface FigureShape {
   readonly name: string;
   readonly unit: Figure["unit"];
-  readonly withLatency: boolean;
   readonly how: string | null;
 }
 
@@ -32,7 +31,7 @@ export function figureOf(shape: FigureShape, results: readonly JobResult[]): Fig
   const operations = results.reduce((sum, result) => sum + result.operations, 0);
   const bytes = results.reduce((sum, result) => sum + result.bytes, 0);
   const amount = shape.unit === "MB/s" ? bytes / 1e6 : operations;
-  const sorted = shape.withLatency ? mergedLatencies(results) : null;
+  const sorted = mergedLatencies(results);
   return {
     name: shape.name,
     threads: results.length,
@@ -40,10 +39,7 @@ export function figureOf(shape: FigureShape, results: readonly JobResult[]): Fig
     value: seconds > 0 ? amount / seconds : 0,
     operations,
     seconds,
-    latencyUs:
-      sorted === null
-        ? null
-        : { p50: percentile(sorted, 0.5) / 1000, p99: percentile(sorted, 0.99) / 1000, max: (sorted.at(-1) ?? 0) / 1000 },
+    latencyUs: { p50: percentile(sorted, 0.5) / 1000, p99: percentile(sorted, 0.99) / 1000, max: (sorted.at(-1) ?? 0) / 1000 },
     how: shape.how,
   };
 }

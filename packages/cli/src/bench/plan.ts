@@ -66,8 +66,8 @@ export interface Figure {
   readonly value: number;
   readonly operations: number;
   readonly seconds: number;
-  /** Microseconds; null for the steps that are measured as a whole. */
-  readonly latencyUs: { readonly p50: number; readonly p99: number; readonly max: number } | null;
+  /** Microseconds. The fsync at the end of the large file counts as a call. */
+  readonly latencyUs: { readonly p50: number; readonly p99: number; readonly max: number };
   /** How it was measured, where that matters: "cold", "direct", "page cache". */
   readonly how: string | null;
 }

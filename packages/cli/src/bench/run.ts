@@ -85,26 +85,18 @@ class Bench {
   }
 
   async #largeFile(): Promise<void> {
-    await this.#step(
-      { name: "sequential write + fsync", unit: "MB/s", withLatency: false },
-      [this.#job("write", this.#largePath)],
-      () => null,
-    );
+    await this.#step({ name: "sequential write + fsync", unit: "MB/s" }, [this.#job("write", this.#largePath)], () => null);
     const isCold = await dropPageCache();
-    await this.#step(
-      { name: "sequential read", unit: "MB/s", withLatency: false },
-      [this.#job("read", this.#largePath, !isCold)],
-      ([result]) => {
-        if (isCold) return "cold";
-        return result?.wasDirect === true ? "direct" : "page cache";
-      },
-    );
+    await this.#step({ name: "sequential read", unit: "MB/s" }, [this.#job("read", this.#largePath, !isCold)], ([result]) => {
+      if (isCold) return "cold";
+      return result?.wasDirect === true ? "direct" : "page cache";
+    });
   }
 
   async #random(kind: "randomRead" | "randomWrite", name: string, threads: number): Promise<void> {
     const isDirect = kind === "randomRead";
     const jobs = Array.from({ length: threads }, () => this.#job(kind, this.#largePath, isDirect));
-    await this.#step({ name, unit: "per s", withLatency: true }, jobs, ([result]) => {
+    await this.#step({ name, unit: "per s" }, jobs, ([result]) => {
       if (!isDirect) return null;
       return result?.wasDirect === true ? "direct" : "page cache";
     });
@@ -119,7 +111,7 @@ class Bench {
       ["unlink", "unlink"],
     ] as const) {
       const jobs = folders.map((folder) => this.#job(kind, folder));
-      await this.#step({ name, unit: "per s", withLatency: true }, jobs, () => null);
+      await this.#step({ name, unit: "per s" }, jobs, () => null);
     }
   }
 }

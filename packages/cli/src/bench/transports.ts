@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { CfsError, formatBytes, formatThroughput } from "@cfs/core";
+import { CfsError, formatBytes, formatLatency, formatThroughput } from "@cfs/core";
 import { type Connection, type Credentials, NetworkTransport, TransportChoice, type TransportOptions } from "@cfs/rpc";
 import { createAuthority } from "@cfs/trust";
 import { right } from "../output/output.ts";
@@ -15,6 +15,7 @@ interface Speed {
   readonly bytesPerSecond: number;
   /** Of both processes together. */
   readonly cpuSecondsPerGiB: number;
+  readonly longestMs: number;
 }
 
 type Outcome = { readonly write: Speed; readonly read: Speed } | { readonly problem: string };
@@ -48,20 +49,22 @@ class TransportBench {
     return message[0] as PeerReply;
   }
 
-  /** Returns how many bytes have moved. */
-  #load(connection: Connection, isWrite: boolean, durationMs: number): Promise<number> {
+  #load(connection: Connection, isWrite: boolean, durationMs: number): Promise<{ readonly bytes: number; readonly longestMs: number }> {
     const untilMs = performance.now() + durationMs;
-    let [sent, answered] = [0, 0];
+    // The other process answers in order.
+    const sentMs = new Array<number>();
+    let [answered, longestMs] = [0, 0];
     return new Promise((resolve, reject) => {
       const fill = (): void => {
-        for (; sent - answered < fragmentsInFlight; sent++) connection.send(this.#pool.frame(isWrite));
+        for (; sentMs.length < fragmentsInFlight; sentMs.push(performance.now())) connection.send(this.#pool.frame(isWrite));
       };
       connection.onClosed = reject;
       connection.onFrames = (frames) => {
         for (const { payload } of frames) if (payload.length > 0) this.#pool.release(payload);
         answered += frames.length;
+        longestMs = Math.max(longestMs, performance.now() - Math.min(...sentMs.splice(0, frames.length)));
         if (performance.now() < untilMs && !this.#signal.aborted) fill();
-        if (answered === sent) resolve(sent * fragmentBytes);
+        if (sentMs.length === 0) resolve({ bytes: answered * fragmentBytes, longestMs });
       };
       fill();
     });
@@ -77,9 +80,10 @@ class TransportBench {
     }
     const before = (await this.#ask()).cpuSeconds + cpuSeconds();
     const beganMs = performance.now();
-    const bytes = await this.#load(connection, isWrite, durationMs);
+    const { bytes, longestMs } = await this.#load(connection, isWrite, durationMs);
     const bytesPerSecond = (1000 * bytes) / (performance.now() - beganMs);
-    return { bytesPerSecond, cpuSecondsPerGiB: ((await this.#ask()).cpuSeconds + cpuSeconds() - before) / (bytes / 2 ** 30) };
+    const cpuSecondsPerGiB = ((await this.#ask()).cpuSeconds + cpuSeconds() - before) / (bytes / 2 ** 30);
+    return { bytesPerSecond, cpuSecondsPerGiB, longestMs };
   }
 
   async run(credentials: Credentials, options: TransportOptions, durationMs: number): Promise<Outcome> {
@@ -104,9 +108,13 @@ class TransportBench {
 }
 
 function cells(outcome: Outcome): string[] {
-  if ("problem" in outcome) return ["", "", "", "", outcome.problem];
+  if ("problem" in outcome) return ["", "", "", "", "", "", outcome.problem];
   return [
-    ...[outcome.write, outcome.read].flatMap((speed) => [formatThroughput(speed.bytesPerSecond), speed.cpuSecondsPerGiB.toFixed(2)]),
+    ...[outcome.write, outcome.read].flatMap((speed) => [
+      formatThroughput(speed.bytesPerSecond),
+      speed.cpuSecondsPerGiB.toFixed(2),
+      formatLatency(1000 * speed.longestMs),
+    ]),
     "",
   ];
 }
@@ -124,7 +132,7 @@ export async function runTransportBench(seconds: number, ui: Ui): Promise<void> 
     figures.push({ transport, ...outcome });
   }
   show("");
-  const numbers = ["write", "CPU s/GiB", "read", "CPU s/GiB"].map(right);
+  const numbers = ["write", "CPU s/GiB", "max", "read", "CPU s/GiB", "max"].map(right);
   const rows = figures.map((figure) => [figure.transport, ...cells(figure)]);
   ui.result({ fragmentBytes, figures }, () => ui.table(["transport", ...numbers, ""], rows));
 }

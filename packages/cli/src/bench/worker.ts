@@ -65,8 +65,11 @@ class Stopwatch {
     return (this.#lastMs - this.beginMs) / 1000;
   }
 
-  result(bytesPerOperation: number, wasDirect: boolean): JobResult {
-    const operations = this.#latencies.length;
+  get lapCount(): number {
+    return this.#latencies.length;
+  }
+
+  result(bytesPerOperation: number, wasDirect: boolean, operations: number = this.lapCount): JobResult {
     return {
       operations,
       bytes: operations * bytesPerOperation,
@@ -101,8 +104,10 @@ function writeLarge(job: Job): JobResult {
       writeSync(file, buffer, 0, transferBytes, at);
       watch.lap();
     }
+    const writeCount = watch.lapCount;
     fsyncSync(file);
-    return watch.result(transferBytes, false);
+    watch.lap();
+    return watch.result(transferBytes, false, writeCount);
   } finally {
     closeSync(file);
   }

@@ -27,7 +27,7 @@ function parseSeconds(text: string): number {
 function row(figure: Figure): readonly string[] {
   const value = figure.unit === "MB/s" ? formatThroughput(figure.value * 1e6) : `${formatCount(figure.value)} /s`;
   const { latencyUs } = figure;
-  const latencies = latencyUs === null ? ["", "", ""] : [latencyUs.p50, latencyUs.p99, latencyUs.max].map(formatLatency);
+  const latencies = [latencyUs.p50, latencyUs.p99, latencyUs.max].map(formatLatency);
   return [figure.name, String(figure.threads), value, ...latencies, figure.how ?? ""];
 }
 
