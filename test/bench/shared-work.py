@@ -221,7 +221,9 @@ def pgbench():
         tool("pg_ctl", "start", f"--log={private}/server.log", f"--options=-h '' -k {private}")
         cleanup.callback(tool, "pg_ctl", "stop", "--mode=immediate")
         tool("pgbench", "--initialize", f"--scale={PG_SCALE}")
-        summary = tool("pgbench", "--client=4", f"--time={max(1, round(2 * SECONDS))}")
+        summary = tool("pgbench", "--client=4", f"--time={max(1, round(2 * SECONDS))}", "--log", f"--log-prefix={private}/calls")
+        # The third field of a line is the time of its transaction, in µs.
+        COSTS["maxms"] = max(int(line.split()[2]) for log in Path(private).glob("calls.*") for line in log.read_text().splitlines()) / 1e3
     yield float(re.findall(r"^tps = (\S+)", summary, re.MULTILINE)[0])
 
 

@@ -21,6 +21,7 @@ export interface DataSet {
 
 export interface Epoch {
   readonly seconds: number;
+  readonly longestMs: number;
   /** All that the client has received, as a share of the data. */
   readonly received: number;
 }
@@ -117,8 +118,9 @@ export class CacheBed {
   async epoch(path: string, { fileCount, fileBytes, readerCount }: DataSet, seed: number): Promise<Epoch> {
     await this.#site.must("sh", "-c", "sync; echo 3 >/proc/sys/vm/drop_caches; sleep 1");
     const before = this.#receivedBytes();
-    const seconds = Number(await this.#site.must("./epoch", path, ...[fileCount, fileBytes, readerCount, seed].map(String)));
-    return { seconds, received: (this.#receivedBytes() - before) / (fileCount * fileBytes) };
+    const printed = await this.#site.must("./epoch", path, ...[fileCount, fileBytes, readerCount, seed].map(String));
+    const [seconds = NaN, longestMs = NaN] = printed.split(" ").map(Number);
+    return { seconds, longestMs, received: (this.#receivedBytes() - before) / (fileCount * fileBytes) };
   }
 
   #receivedBytes(): number {

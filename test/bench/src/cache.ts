@@ -14,18 +14,22 @@ const small: DataSet = { name: "small", fileCount: Number(files), fileBytes: 100
 const roundCount = 3;
 
 function print(set: DataSet, what: string, own: Epoch, other: Epoch): void {
-  const rate = ({ seconds }: Epoch): string => ((set.fileCount * set.fileBytes) / seconds / 1e6).toFixed(0);
+  const rate = ({ seconds, longestMs }: Epoch): string =>
+    `${((set.fileCount * set.fileBytes) / seconds / 1e6).toFixed(0)} (${longestMs.toFixed(1)} ms)`;
   const ratio = (other.seconds / own.seconds).toFixed(2);
   const received = (100 * own.received).toFixed(2);
   process.stdout.write(`${set.name}, ${what}: ${rate(own)} against ${rate(other)} MB/s, ratio ${ratio}; received ${received} %\n`);
 }
 
-/** The median of each path, from epochs in turns. */
+/** The median of each path, from epochs in turns, with the longest call of all. */
 async function inTurns(bed: CacheBed, set: DataSet, paths: readonly string[]): Promise<[Epoch, Epoch, ...Epoch[]]> {
   const epochs = paths.map((): Epoch[] => []);
   for (let round = 0; round < roundCount; round++)
     for (const [at, path] of paths.entries()) epochs[at]?.push(await bed.epoch(path, set, 2 + round));
-  return epochs.map((list) => list.toSorted((one, other) => one.seconds - other.seconds)[roundCount >> 1]) as [Epoch, Epoch];
+  return epochs.map((list) => ({
+    ...list.toSorted((one, other) => one.seconds - other.seconds)[roundCount >> 1],
+    longestMs: Math.max(...list.map(({ longestMs }) => longestMs)),
+  })) as [Epoch, Epoch];
 }
 
 /** A part of the data set that is twice the cache, in one order and shuffled. */

@@ -131,24 +131,29 @@ async function age(): Promise<void> {
   const sizeBytes = 4 * 2 ** 30;
   const overwrite = async (containers: Containers, { pool }: DeviceIo): Promise<void> => {
     const [bytes, live] = [randomFillSync(pool.take(1 << 20)), new Array<Place & { readonly sizeBytes: number }>()];
-    let [liveBytes, term] = [0, 1];
+    let [liveBytes, term, longestMs] = [0, 1, 0];
+    const watched = <T>(call: () => Promise<T>, begin: number = performance.now()): Promise<T> =>
+      call().finally(() => (longestMs = Math.max(longestMs, performance.now() - begin)));
     /** Half are full fragments, and the others have 8 KiB to 1 MiB. */
     const storeOne = async (): Promise<number> => {
       const fragment = bytes.subarray(0, random.next() < 0.5 ? fragmentBytes : (2 + Math.floor(random.next() * 255)) * 4096);
-      live.push({ ...(await containers.store(fragment, term)), sizeBytes: fragment.length });
+      live.push({ ...(await watched(() => containers.store(fragment, term))), sizeBytes: fragment.length });
       liveBytes += fragment.length;
       return fragment.length;
     };
     for (let round = 0; round <= 10; round++) {
       const begin = performance.now();
+      longestMs = 0;
       for (let storedBytes = 0; storedBytes < 0.9 * sizeBytes; storedBytes += await storeOne()) {
         while (liveBytes > 0.9 * sizeBytes) {
           const [place] = live.splice(Math.floor(random.next() * live.length), 1) as [(typeof live)[number]];
-          await containers.free(place, place.sizeBytes, term);
+          await watched(() => containers.free(place, place.sizeBytes, term));
           liveBytes -= place.sizeBytes;
         }
       }
-      console.log(`round ${round}: ${((0.9 * sizeBytes) / 1000 / (performance.now() - begin)).toFixed(0)} MB/s`);
+      console.log(
+        `round ${round}: ${((0.9 * sizeBytes) / 1000 / (performance.now() - begin)).toFixed(0)} MB/s (${longestMs.toFixed(0)} ms)`,
+      );
       await seal(containers, ++term);
     }
     try {
@@ -158,7 +163,7 @@ async function age(): Promise<void> {
     }
     console.log(`fragments fill ${(liveBytes / sizeBytes).toFixed(3)} of the device`);
   };
-  for (const kind of ["device", "ext4"] as const) {
+  for (const kind of ["device", "ext4", "ext4 with discard"] as const) {
     console.log(kind);
     await withDevice(sizeBytes, (device) => withDrive(kind, device, overwrite));
   }
