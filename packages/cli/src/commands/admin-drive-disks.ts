@@ -58,7 +58,7 @@ export function locateCommand(ui: Ui): Command {
       ["cfs admin drive locate ZL2K8Q4M --light on", "by its serial number; the light of its slot goes on"],
     ],
   })
-    .argument("<drive>", "the first digits of its id, its directory, or the serial number of its disk", parseDriveOrSerial)
+    .argument("<drive>", "the first digits of its id, its directory or device, or the serial number of its disk", parseDriveOrSerial)
     .addOption(new Option("--light <state>", "switch the light of its slot in an enclosure").choices(["on", "off"]))
     .action((word: string, flags: LocateFlags) => runLocate(word, flags, ui));
 }

@@ -106,7 +106,7 @@ export async function runDriveAdd(path: string, { server, node = 0, ...flags }: 
 
 /** A drive that has left has no path any more. Its id lets the server know a repeated call. */
 function wholeIdOf(drives: readonly Drive[], name: string): { readonly wholeId?: string } {
-  const [only, second] = drives.filter(({ driveId, path }) => path === name || driveId.startsWith(name));
+  const [only, second] = drives.filter(({ driveId, path, device }) => path === name || device?.path === name || driveId.startsWith(name));
   return only === undefined || second !== undefined ? {} : { wholeId: only.driveId };
 }
 
@@ -141,7 +141,7 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     // None where the drive itself came back, or where everything was moved in the meantime.
     const begun = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));
     // A command that is given again follows the move that the first one began.
-    const named = before.drives.filter(({ driveId, path }) => path === name || driveId.startsWith(name));
+    const named = before.drives.filter(({ driveId, path, device }) => path === name || device?.path === name || driveId.startsWith(name));
     const old = begun ?? moves.find((move) => named.some(({ driveId }) => driveId === move.driveId));
     const wasOut = ({ state }: Drive): boolean => state !== "DRIVE_ONLINE" && state !== "DRIVE_SUSPECT";
     const isBack = before.drives.some((one) => one.driveId === drive.driveId && wasOut(one));
@@ -180,7 +180,7 @@ function replaceEnd({ isBack, isDone, staying, wait }: ReplaceEnd): string {
   return "is added, but cannot get all data of the old drive yet; see: cfs admin status";
 }
 
-const driveArgument = "the first digits of its id, or its directory, as in `cfs admin drive list`";
+const driveArgument = "the first digits of its id, its directory or its device, as in `cfs admin drive list`";
 
 function listCommand(ui: Ui, ended: Ended): Command {
   return newCommand({

@@ -3,7 +3,14 @@ import { expect, test } from "vitest";
 import { deviceFindings } from "./devices.ts";
 
 test("each device says whether passthrough and streams are in use, and why not", () => {
-  const device = { path: "/dev/nvme0n1", canZero: true, lostBytes: 0, passthroughProblem: "", streamsProblem: "it has none" };
+  const device = {
+    path: "/dev/nvme0n1",
+    canZero: true,
+    lostBytes: 0,
+    passthroughProblem: "",
+    streamsProblem: "it has none",
+    directoryFileSystem: 1,
+  };
   const sata = { ...device, path: "/dev/sda", canZero: false, passthroughProblem: "it is no NVMe\u001b device" };
   const found = deviceFindings([
     { node: 1, path: "/d1" },

@@ -13,6 +13,11 @@ test.each([
   expect(memberNamed(members, word).index).toBe(index);
 });
 
+test("a raw device names its drive", () => {
+  const device = { path: "/dev/sdb", canZero: true, lostBytes: 0, passthroughProblem: "", streamsProblem: "", directoryFileSystem: 1 };
+  expect(memberNamed([...members, { ...blankDrive("cccc0000", 1), index: 3, path: "/d3", device }], "/dev/sdb").index).toBe(3);
+});
+
 test.each([
   ["aaaa", /2 drive ids begin with/],
   ["bbb", /there is no drive "bbb"/],

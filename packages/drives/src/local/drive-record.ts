@@ -18,10 +18,10 @@ export function blankDrive(driveId: string, node: number): Drive {
 }
 
 /** The raw device of a drive that is in service. */
-export function deviceOf(drive: { readonly device: AttachedDevice | null } | null): Pick<Drive, "device"> {
+export function deviceOf(drive: { readonly device: AttachedDevice | null } | null, directoryFileSystem: number): Pick<Drive, "device"> {
   if (!drive?.device) return {};
   const { path, canZero, lostBytes, passthroughProblem, streamsProblem } = drive.device.facts;
-  return { device: { path, canZero, lostBytes, passthroughProblem, streamsProblem } };
+  return { device: { path, canZero, lostBytes, passthroughProblem, streamsProblem, directoryFileSystem } };
 }
 
 /** A device that has lost both copies of a table is suspect, whatever its errors say. */
@@ -49,9 +49,9 @@ export function nameOfMember(members: readonly NamedMember[], index: number): st
 
 const prefixDigitsMin = 4;
 
-/** The drive that a person means: an id, the first digits of one, or a directory. */
+/** The drive that a person means: an id, the first digits of one, a directory, or a raw device. */
 export function memberNamed(members: readonly Member[], word: string): Member {
-  const byPath = members.filter(({ path }) => path === word && path !== "");
+  const byPath = members.filter(({ path, device }) => (path === word || device?.path === word) && word !== "");
   if (new Set(byPath.map(({ node }) => node)).size > 1)
     throw new CfsError("INVALID", `several servers have a drive at ${word}; name it by its id; see: cfs admin drive list`);
   // After a replacement in place, two drives were last seen at one path: the one that is gone is

@@ -23,8 +23,9 @@ import { readRegistry, writeRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
 import { DriveReturn } from "./drive-return.ts";
 import type { LostDrive } from "./drive-return.ts";
+import { siteOf } from "./drive-site.ts";
+import type { DriveSite } from "./drive-site.ts";
 import { DriveWatch } from "./drive-watch.ts";
-import { kernelClassOf } from "./kernel-class.ts";
 import { mustBePrivate, notItsDevice, openOrFormat } from "./new-drives.ts";
 
 /** The list of drives is a hint: nobody waits longer for a drive that hangs. */
@@ -85,7 +86,7 @@ interface Member {
   /** released: journal and state are on other drives now. */
   exit: "stays" | "leaves" | "released";
   health: DriveHealth;
-  kernelClass?: string;
+  site?: DriveSite;
   readonly errors: { readErrors: number; writeErrors: number; checksumErrors: number };
 }
 
@@ -146,7 +147,7 @@ export class DriveSet {
   static async open(parts: DriveSetParts): Promise<DriveSet> {
     const set = new DriveSet(parts);
     const registry = await set.#readRegistry();
-    for (const member of set.#members) if (member.drive !== null) member.kernelClass = await kernelClassOf(member.drive);
+    for (const member of set.#members) if (member.drive !== null) member.site = await siteOf(member.drive);
     // Where it says the same as before, the start does not wait until every drive has it again.
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
@@ -202,10 +203,11 @@ export class DriveSet {
     return this.#members.map((member) => this.#shown(member));
   }
 
-  #shown({ driveId, path, drive, outage, health, errors, kernelClass = "" }: Member): ShownDrive {
+  #shown({ driveId, path, drive, outage, health, errors, site }: Member): ShownDrive {
+    const { driveClass = "", fileSystem = 0 } = site ?? {};
     const { state, reason } = lossOn(drive) ?? health.verdict(this.#parts.clock.monotonicMs());
     const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
-    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass: kernelClass, ...errors, ...shown, ...deviceOf(drive) };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass, ...errors, ...shown, ...deviceOf(drive, fileSystem) };
   }
 
   /** Takes over what the coordinator knows. Safe to repeat. */
@@ -364,7 +366,7 @@ export class DriveSet {
   async #serve(drive: Drive): Promise<Member> {
     const { open, keys, log, containers, logger, spreadTrust } = this.#parts;
     const { driveId, path } = drive;
-    const kernelClass = await kernelClassOf(drive);
+    const site = await siteOf(drive);
     try {
       await keys.admit(drive);
       await containers.open(driveId, path);
@@ -378,7 +380,7 @@ export class DriveSet {
     const known = this.#member(driveId);
     const member = known ?? newMember(driveId, path, drive);
     if (known === undefined) this.#members.push(member);
-    Object.assign(member, { path, drive, kernelClass, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
+    Object.assign(member, { path, drive, site, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
     open.push(drive);
     this.onChange?.();
     await this.#writeRegistry();

@@ -100,6 +100,8 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
     readonly freeBytes: number;
     readonly reserveBytes: number;
     readonly hasBallast: boolean;
+    /** The figures are those of its raw device then. */
+    readonly hasDevice?: boolean;
   }[];
   /** What `availableBytes` would be on empty drives. */
   readonly emptyBytes: number;
@@ -169,12 +171,14 @@ function criticalOf(facts: HealthFacts): Reason[] {
     const advice = [`delete files or ${addDrive}`, ...snapshotHints(facts)].join("; ");
     found.push(reason("space-full", "the drives are full, and writes return ENOSPC", { advice }));
   }
-  for (const { path, driveId, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
+  for (const { path, driveId, freeBytes, reserveBytes, hasBallast, hasDevice } of facts.rooms) {
     // Writes of cfs end where the reserve begins: this is the work of others, as a rule.
     if (hasBallast || freeBytes >= reserveBytes) continue;
     const [left, wanted] = [`${Math.floor(freeBytes / (1 << 20))} MiB`, `${Math.ceil(reserveBytes / (1 << 20))} MiB`];
     const disk = diskSuffix(facts.drives.find((one) => one.driveId === driveId)?.disks);
-    const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
+    const text = hasDevice
+      ? `the directory ${path} is full, and cfs needs space there for its journal and for deletes`
+      : `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
     const advice = "remove files of other programs, or delete files on the mount; if df shows more space, inodes are lacking: df -i";
     found.push(reason("reserve-used", text, { subject: path, advice }));
   }

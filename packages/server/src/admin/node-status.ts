@@ -21,6 +21,7 @@ import { DarkStatus } from "./dark-status.ts";
 import type { EpochDetails, NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
 import { collectorReasons, drivesWithDisks } from "./disk-health.ts";
 import type { DiskParts } from "./disk-health.ts";
+import { fileSystemsOf, reservesOf } from "./drive-reserves.ts";
 import { encryptionOf } from "./encryption-calls.ts";
 import { epochDetails, epochReasons } from "./epoch-status.ts";
 import { drivesSurvived, lonePayload } from "./file-info.ts";
@@ -183,9 +184,7 @@ export class NodeStatus {
     const { report } = engine.capacity;
     const { counts, summaries } = engine.overview;
     const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === engine.table.records[index]?.id) ?? null;
-    // Drives on one file system have one ballast between them.
-    const withBallast = new Set(report.drives.filter((room) => (driveOf(room.drive)?.ballast.bytes ?? 0) > 0).map(({ device }) => device));
-    const fileSystems = new Map(report.drives.map(({ drive, device }) => [drive, device]));
+    const fileSystems = fileSystemsOf(report.drives, drives);
     return judgeHealth({
       ...this.#clusterFacts(),
       leftDrives,
@@ -231,10 +230,7 @@ export class NodeStatus {
       stateCopies,
       stateCopiesWanted,
       availableBytes: engine.capacity.availableBytes,
-      rooms: report.drives.map((room) => {
-        const drive = driveOf(room.drive);
-        return { ...room, path: drive?.path ?? "", driveId: drive?.driveId, hasBallast: drive === null || withBallast.has(room.device) };
-      }),
+      rooms: reservesOf(report.drives, fileSystems, driveOf),
       ...spaceFacts(engine),
       fileSpace: this.fileSpace,
       encryption: encryptionOf(this.#parts),

@@ -11,8 +11,10 @@ import type { NamedDrive } from "./reasons.ts";
 
 export interface PlacedDrive extends NamedDrive {
   readonly state: string;
-  /** The device number of its file system, which means something only on its server. */
+  /** The device number of the file system of its directory. It means nothing on other servers. */
   readonly fileSystem?: number | undefined;
+  /** With a raw device, its `disks` are those below that. */
+  readonly device?: object | null | undefined;
   readonly host?: string | undefined;
 }
 
@@ -49,15 +51,18 @@ export function sharedDiskReasons(drives: readonly PlacedDrive[], { protection, 
   return groupsOf(drives)
     .slice(0, groupsMax)
     .map((group) => {
-      const [first] = group as [PlacedDrive];
+      const [first, last] = [group[0], group.at(-1)] as [PlacedDrive, PlacedDrive];
       const isOfOneServer = group.every(({ node }) => node === first.node);
       const isSurvived = group.length <= protection.drives || (isOfOneServer && servers.length > 1 && protection.nodes > 0);
       const whose = servers.length < 2 ? "" : isOfOneServer ? ` of server ${first.node}` : ` of host ${first.host}`;
       const paths = group.slice(0, namedMax).map(({ path }) => shownText(path));
       const more = group.length > namedMax ? ` and ${group.length - namedMax} more` : "";
       const cost = isSurvived ? "so they would fail together" : "so its failure can lose files";
-      const text = `${group.length} drives${whose} share a disk, ${cost}: ${paths.join(", ")}${more}${diskSuffix(first.disks)}`;
-      const command = `cfs admin drive replace ${(group.at(-1) ?? first).driveId.slice(0, 8)} NEWDIR`;
+      const isByDirectory =
+        isOfOneServer && group.some(({ device }) => device) && group.every(({ fileSystem }) => fileSystem === first.fileSystem);
+      const [what, disk] = isByDirectory ? ["have their directories on one disk", ""] : ["share a disk", diskSuffix(first.disks)];
+      const text = `${group.length} drives${whose} ${what}, ${cost}: ${paths.join(", ")}${more}${disk}`;
+      const command = `cfs admin drive replace ${last.driveId.slice(0, 8)} NEWDIR${last.device ? " --device NEWDEVICE" : ""}`;
       return reason("disk-shared", text, { subject: first.driveId, command, advice: `move each to a disk of its own: ${command}` });
     });
 }
