@@ -218,6 +218,26 @@ describe.skipIf(reason !== null)("raw devices", () => {
     });
   });
 
+  test("directories on one file system are named, and share a ballast when their devices are full", patiently, async () => {
+    await withCluster({ drives: 3, deviceBytes }, async (cluster) => {
+      const mount = await cluster.mount();
+      const fill = async () => {
+        for (let count = 0; count < 400; count++) await writeFile(join(mount.path, `f${count}`), randomBytes(2 << 20), { flush: true });
+      };
+      await expect(fill()).rejects.toMatchObject({ code: "ENOSPC" });
+      const reasons = (await status(cluster)).verdict.reasons;
+      expect(reasons.map(({ text }) => text)).toContainEqual(
+        expect.stringMatching(/^3 drives have their directories on one disk, so its failure can lose/),
+      );
+      expect(reasons.filter(({ code }) => code === "reserve-used")).toEqual([]);
+
+      const { path } = await TestDevice.make(join(cluster.base, "other.img"), deviceBytes);
+      const flags = ["--data", await folder(cluster, "a"), "--data", await folder(cluster, "b"), "--device", path, "--device", path];
+      expect(await cluster.cfs(["doctor", ...flags])).toMatchObject({ code: 3, stdout: expect.stringContaining("is the same device as") });
+      expect((await admin(cluster, "drive", "add", path)).stderr).toMatch(/is not a directory[^]*--device/);
+    });
+  });
+
   test("servers join with devices, get more from afar, and one can be lost", patiently, async () => {
     const prepare = (node: TestNode): void => void (node.hasDevices = true);
     await Operator.with({ nodes: 3, drives: 1, host: "127.0.0.2", prepare }, async (operator) => {

@@ -55,7 +55,7 @@ export type { AttachedDevice, DeviceFacts, DeviceWish } from "./device/devices.t
 export { DeviceIo } from "./raw/device-io.ts";
 export { isDeviceMissing } from "./raw/device-search.ts";
 export { rawDeviceFormat } from "./raw/label-format.ts";
-export { checkNew, devicesOf, Drive, finishFormat, openDrives, probeDrive } from "./device/drive.ts";
+export { checkNew, devicesOf, Drive, finishFormat, notADirectory, openDrives, probeDrive } from "./device/drive.ts";
 export { readIdentity } from "./device/identity.ts";
 export type { DriveIdentity } from "./device/identity.ts";
 export type { Damage } from "./segment/segment-store.ts";

@@ -2,16 +2,19 @@
  * Whether raw devices can become those of drives, and how the servers reach those that they have.
  */
 import type { Drive } from "@cfs/api";
-import { shownText } from "@cfs/core";
+import { CfsError, shownText } from "@cfs/core";
 import type { DeviceWish } from "../input/device-flags.ts";
 import { type Finding, fine, refusal, warning } from "./finding.ts";
 
 /** Before the set-up. `devices`: by the directories of their drives. */
 export async function newDeviceFindings(devices: ReadonlyMap<string, DeviceWish> = new Map()): Promise<Finding[]> {
-  const found: Finding[] = [];
+  const [found, numbers] = [new Array<Finding>(), new Map<string, string>()];
   for (const [folder, wish] of devices) {
     try {
-      await (await import("@cfs/server")).checkDevice(folder, wish);
+      const number = await (await import("@cfs/server")).checkDevice(folder, wish);
+      const other = numbers.get(number);
+      if (other !== undefined) throw new CfsError("INVALID", `${wish.path} is the same device as ${other}; each drive needs its own`);
+      numbers.set(number, wish.path);
       found.push(fine("device", `${wish.path} is empty, and nobody uses it`));
     } catch (reason) {
       found.push(refusal("device", reason, "a server does not start with it", "name another device"));

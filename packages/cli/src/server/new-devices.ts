@@ -15,6 +15,8 @@ export async function confirmDevices(
   // Only a start on empty directories formats anything.
   if (!flags.wipe || [...devices.keys()].some((folder) => existsSync(`${folder}/identity.json`))) return devices;
   const [{ checkDevice }, confirmed] = [await import("@cfs/server"), new Map<string, DeviceWish>()];
+  // Nobody is asked about one device while another one cannot be used at all.
+  for (const [folder, { path }] of devices) await checkDevice(folder, { path, wipe: true });
   for (const [folder, { path }] of devices) {
     await wipingIfAllowed(flags, ui, async (wipe) => {
       await checkDevice(folder, { path, wipe });

@@ -10,7 +10,7 @@ import { readdir } from "node:fs/promises";
 import { resolve } from "node:path";
 import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
 import type { ClusterId, Logger, NodeId, Random } from "@cfs/core";
-import { checkNew, devicesOf, Drive, finishFormat, openDrives as openExisting, readIdentity } from "@cfs/storage";
+import { checkNew, devicesOf, Drive, finishFormat, notADirectory, openDrives as openExisting, readIdentity } from "@cfs/storage";
 import type { DeviceWish, DriveIdentity, DriveOwner, DriveParts, PreparedDrive } from "@cfs/storage";
 import { usualPlan } from "../state/copy-plan.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
@@ -151,7 +151,7 @@ export function directoryError(path: string, reason: unknown): CfsError {
       cause: reason,
       details: { next: `make it (mkdir -p ${shellWord(path)}), or mount the drive that belongs there` },
     });
-  if (code === "ENOTDIR") return new CfsError("NOT_DIRECTORY", `${path} is not a directory; --data takes directories`, { cause: reason });
+  if (code === "ENOTDIR") return notADirectory(path, reason);
   return new CfsError(code === "EACCES" ? "ACCESS_DENIED" : "IO", `${path} cannot be read (${code ?? "unknown"})`, { cause: reason });
 }
 

@@ -306,6 +306,11 @@ async function totalBytesOf(path: string): Promise<number> {
   return blocks * bsize;
 }
 
+export function notADirectory(path: string, cause: unknown): CfsError {
+  const next = "name a directory on a disk of its own; a raw device needs one too, and follows --device";
+  return new CfsError("NOT_DIRECTORY", `${path} is not a directory`, { cause, details: { next } });
+}
+
 async function namesIn(io: Io, path: string): Promise<string[]> {
   try {
     return await io.list(path);
@@ -313,8 +318,7 @@ async function namesIn(io: Io, path: string): Promise<string[]> {
     const { code } = CfsError.from(cause);
     if (code === "NOT_FOUND")
       throw new CfsError("NOT_FOUND", `the data directory ${path} does not exist; make it, or mount the drive there`, { cause });
-    if (code === "NOT_DIRECTORY")
-      throw new CfsError("NOT_DIRECTORY", `${path} is not a directory; --data takes a directory on a drive of its own`, { cause });
+    if (code === "NOT_DIRECTORY") throw notADirectory(path, cause);
     if (code === "ACCESS_DENIED")
       throw new CfsError("ACCESS_DENIED", `${path} is not readable for this user; change its owner, or start cfs as its owner`, { cause });
     throw cause;
