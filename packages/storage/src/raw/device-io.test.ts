@@ -1,6 +1,6 @@
 /** Whose device it is, who gets a freed place, and what damage and failures cost. In memory. */
 import { silentLogger, systemClock } from "@cfs/core";
-import type { ClusterId, NodeId } from "@cfs/core";
+import type { CfsError, ClusterId, NodeId } from "@cfs/core";
 import { expect, test, vi } from "vitest";
 import { Drive } from "../device/drive.ts";
 import { FaultyIo } from "../device/faulty-io.ts";
@@ -9,6 +9,7 @@ import { blockBytes } from "../device/io.ts";
 import type { Io } from "../device/io.ts";
 import { MemoryIo } from "../device/memory-io.ts";
 import { seededRandom } from "../device/seeded-random.ts";
+import { probeBlock } from "./label-format.ts";
 import { DeviceBed } from "./testing/device-bed.ts";
 import { FileDevices } from "./testing/file-devices.ts";
 
@@ -156,6 +157,33 @@ test("a device is found under another name, but not beside a copy, and not with 
   expect((await host.readBlock({ path: "/dev1" }, 0)).equals(junk)).toBe(true);
   host.byPath.delete("/dev1");
   await expect(bed.attach()).rejects.toMatchObject(refused("the device of /d is missing: /dev0 does not have its label"));
+});
+
+test("an old copy of a device is refused and stays as it is, until its mark is deleted", async () => {
+  const bed = await DeviceBed.open();
+  const probeOf = () => bed.host.readBlock({ path: "/dev0" }, probeBlock);
+  await bed.device.probe();
+  const old = await probeOf();
+  await bed.device.probe();
+  // A disk that loses the last probe in spite of its flush.
+  await bed.host.overwrite("/dev0", probeBlock * blockBytes, old);
+  await bed.reopen();
+  await bed.device.probe();
+
+  await bed.host.overwrite("/dev0", probeBlock * blockBytes, old);
+  const refusal = (await bed.reopen().catch((reason: unknown) => reason)) as CfsError;
+  expect(refusal).toMatchObject({ code: "NO_DEVICE", text: "/dev0 is an old copy of the device of /d" });
+  expect(await probeOf()).toEqual(old);
+  await bed.memory.unlink(/delete (\S+),/.exec(String(refusal.details["next"]))![1]!);
+  await bed.reopen();
+
+  // Damage is no age, and the count goes on after it.
+  await bed.device.probe();
+  await bed.host.overwrite("/dev0", probeBlock * blockBytes, Buffer.from(old).fill("1", 10, 11));
+  await bed.reopen();
+  await bed.device.probe();
+  await bed.reopen();
+  expect((await bed.memory.list("/d")).filter((name) => name.startsWith("device-probed"))).toHaveLength(1);
 });
 
 const owner = { clusterId: "ab".repeat(16) as ClusterId, nodeId: "cd".repeat(16) as NodeId };

@@ -33,7 +33,9 @@ export class Medium implements BlockReader {
   readonly #requests = new ByteBudget(requestsMax);
   readonly #flushes = new GroupSync(() => this.#flushNow());
   #failure: CfsError | null = null;
-  #probeCount = 0;
+  /** It goes on over starts, so it tells the age of a copy (probe-mark.ts). */
+  probeCount = 0;
+  #isProbed = false;
   /** The writes of containers that have ended, and how many of them a flush has covered. */
   writtenCount = 0;
   #flushedCount = 0;
@@ -145,14 +147,31 @@ export class Medium implements BlockReader {
     });
   }
 
-  /** Writes a block, reads it back, and sees whether the device can make zeros of it. */
+  /** As the last probe has written it. Null if that block is torn or damaged. */
+  storedProbeCount(): Promise<number | null> {
+    const countIn = (bytes: Buffer): string | undefined => /^cfs probe (\d{1,15}) \1\0/.exec(bytes.toString("latin1", 0, 64))?.[1];
+    return this.read(probeBlock, 1, countIn).then(
+      (count) => (count === undefined ? null : Number(count)),
+      (reason: unknown) => (CfsError.from(reason), null),
+    );
+  }
+
+  /** Writes a block, and reads it back. The first one sees whether the device can make zeros. */
   async probe(): Promise<void> {
-    const text = Buffer.from(`cfs probe ${++this.#probeCount}`);
+    await this.#writeProbe();
+    if (this.#isProbed) return;
+    this.#isProbed = true;
+    if (!(await this.#tryPunch({ block: probeBlock, count: 1 }))) return;
+    this.canZero = await this.read(probeBlock, 1, (bytes) => bytes[0] === 0);
+    await this.#writeProbe();
+  }
+
+  /** The count stands twice, so that damage does not pass for age. */
+  async #writeProbe(): Promise<void> {
+    const text = Buffer.from(`cfs probe ${++this.probeCount} ${this.probeCount}`);
     await this.write(probeBlock, text);
     await this.flush();
     if (!(await this.read(probeBlock, 1, (bytes) => text.compare(bytes, 0, text.length) === 0)))
       throw new CfsError("CORRUPT", `${this.file.path} returns other bytes than cfs has written there; replace the drive`);
-    if (this.#probeCount === 1 && (await this.#tryPunch({ block: probeBlock, count: 1 })))
-      this.canZero = await this.read(probeBlock, 1, (bytes) => bytes[0] === 0);
   }
 }

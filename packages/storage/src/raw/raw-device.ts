@@ -16,11 +16,13 @@ import type { BlockDevice, BlockDevices } from "./block-devices.ts";
 import { DeviceContainers } from "./device-containers.ts";
 import type { Container } from "./device-containers.ts";
 import { findDevice, labelBlocksOf } from "./device-search.ts";
+import type { FoundDevice } from "./device-search.ts";
 import { DeviceSpace } from "./device-space.ts";
 import { decodeLabel, encodeLabel, Layout } from "./label-format.ts";
 import type { Label } from "./label-format.ts";
 import { Medium } from "./medium.ts";
 import { claim } from "./new-device.ts";
+import { ProbeMark } from "./probe-mark.ts";
 
 export interface RawDeviceParts {
   readonly io: Io;
@@ -44,16 +46,18 @@ export class RawDevice {
   readonly #device: BlockDevice;
   readonly #label: Label;
   readonly #layout: Layout;
+  readonly #mark: ProbeMark;
   /** Null until drive threads read. */
   #maps: DeviceMaps | null = null;
   #fd: number | null = null;
 
-  private constructor(parts: RawDeviceParts, medium: Medium, device: BlockDevice, label: Label, isEncrypted: boolean) {
+  private constructor(parts: RawDeviceParts, medium: Medium, { device, label }: FoundDevice, mark: ProbeMark, isEncrypted: boolean) {
     const layout = new Layout(label, crc32c);
     this.#parts = parts;
     this.#device = device;
     this.#label = label;
     this.#layout = layout;
+    this.#mark = mark;
     this.isEncrypted = isEncrypted;
     this.medium = medium;
     this.space = new DeviceSpace(medium, layout, parts);
@@ -82,8 +86,14 @@ export class RawDevice {
       // Many programs overwrite only one end, or neither label.
       const signatures = await parts.host.signaturesOn(device);
       if (signatures.length > 0) throw refused(`another program has put ${signatures.join(", and ")} on it`);
+      const mark = await ProbeMark.open(parts.io, folder);
+      medium.probeCount = (await medium.storedProbeCount()) ?? mark.count;
+      if (medium.probeCount < mark.count) {
+        const next = `detach it, and attach the current one; if that is lost, delete ${mark.path}, start, and run: cfs admin scrub`;
+        throw new CfsError("NO_DEVICE", `${device.path} is an old copy of the device of ${folder}`, { details: { next } });
+      }
       await medium.openLanes();
-      const raw = new RawDevice(parts, medium, device, label, isEncrypted);
+      const raw = new RawDevice(parts, medium, { device, label }, mark, isEncrypted);
       await raw.#restoreLabels();
       await raw.medium.probe();
       await raw.space.tables.open();
@@ -123,7 +133,10 @@ export class RawDevice {
   async probe(): Promise<void> {
     if ((await this.#damagedLabels()).length > 0)
       throw new CfsError("CORRUPT", `a label of ${this.#device.path} was overwritten, or cannot be read`);
+    // The count before this probe, for a disk that loses its cache in spite of a flush.
+    const { probeCount } = this.medium;
     await this.medium.probe();
+    await this.#mark.set(probeCount);
   }
 
   get facts(): DeviceFacts {
