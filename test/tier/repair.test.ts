@@ -2,7 +2,7 @@
 import { hash, randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort, TestNode, whyNoMounts } from "@cfs/testkit";
+import { freePort, run, TestDevice, TestNode, whyNoMounts } from "@cfs/testkit";
 import { expect, test, vi } from "vitest";
 import { withTierBed } from "./tier-bed.ts";
 import type { TierBed } from "./tier-bed.ts";
@@ -124,5 +124,22 @@ test.skipIf(why !== null)("each file is right, or is named with the reason", () 
       young: "it had not been uploaded",
     });
     expect(await bed.unreadable()).toEqual(["b/missing", "c/damaged", "young"]);
+  }),
+);
+
+test.skipIf(why !== null)("a script restores onto raw devices that are not empty", () =>
+  withTierBed({}, async (bed) => {
+    await bed.setTier();
+    await bed.write("old", randomBytes(3 * MiB));
+    await bed.flush();
+    await bed.loseEverything();
+    const devices = await Promise.all(bed.first.data.map((_, at) => TestDevice.make(join(bed.cluster.base, `raw${at}.img`), 512 * MiB)));
+    expect((await run("mkswap", [devices[1]!.path], {})).code).toBe(0);
+    const flags = devices.flatMap(({ path }) => ["--device", path]);
+    expect((await bed.cluster.cfs([...bed.repairArguments(), "--force", ...flags])).stderr).toContain("has a signature (swap)");
+    expect(await bed.repair(...flags, "--wipe", "--yes")).toEqual({});
+    await bed.write("new", randomBytes(3 * MiB));
+    expect(await bed.unreadable()).toEqual([]);
+    expect((await bed.cfs("admin", "drive", "list")).stdout).toContain(`with ${devices[2]!.path}`);
   }),
 );

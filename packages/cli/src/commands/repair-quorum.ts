@@ -100,7 +100,21 @@ export async function runForceQuorum(flags: QuorumFlags, ui: Ui, ended: Ended): 
 }
 
 export function withQuorumFlags(command: Command): Command {
-  const ofRestore = ["fromS3", "s3Endpoint", "keyFile", "start", "init", "list", "at", "copy", "takeOver", "wait", "verify"];
+  const ofRestore = [
+    "fromS3",
+    "s3Endpoint",
+    "keyFile",
+    "start",
+    "init",
+    "list",
+    "at",
+    "copy",
+    "takeOver",
+    "wait",
+    "verify",
+    "device",
+    "wipe",
+  ];
   const options = [
     new Option("--force-quorum", "make a cluster of the stopped servers that are left; it first shows what is lost, and asks"),
     new Option("--assist", "with --force-quorum, on all survivors but one: wait for that one").conflicts(["dryRun", "survivor"]),
@@ -108,7 +122,6 @@ export function withQuorumFlags(command: Command): Command {
       repeatedFlag(parseAddress),
     ),
     new Option("--dry-run", "with --force-quorum: only show what is lost"),
-    new Option("--yes", "with --force-quorum: do not ask"),
     new Option("--degraded", "with --force-quorum: give up drives of this server that cannot be used"),
     new Option("--no-bucket", "with --force-quorum: go on although the S3 tier cannot be reached"),
   ];

@@ -146,5 +146,6 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
   return withServerFlags(withQuorumFlags(command), "<dir...>")
     .addOption(devicesOption())
     .addOption(wipeOption())
+    .option("--yes", "do not ask before --force-quorum or --wipe")
     .action((flags: RepairFlags) => (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended));
 }
