@@ -71,7 +71,7 @@ describe.skipIf(reason !== null)("raw devices", () => {
       await expectRefusal(/has a partition table \(dos\)[^]*--wipe/);
       await shell('wipefs -qaf "$1"; mkfs.ext4 -q -L photos "$1"', device.path);
       await expectRefusal(/has a file system \(ext4\) with the label "photos"/);
-      await expectRefusal(/would destroy data.*photos[^]*--yes/, device.path, "--wipe");
+      await expectRefusal(/would destroy data: server .*photos[^]*--yes/, device.path, "--wipe");
       await shell('mount -o ro "$1" "$2"', device.path, await folder(cluster, "photos"));
       await expectRefusal(/in use: it is mounted at \S+photos/, device.path, "--wipe", "--yes");
       await shell('umount "$1"', device.path);
@@ -119,6 +119,8 @@ describe.skipIf(reason !== null)("raw devices", () => {
       const areThere = () => areDrivesThere([0, 1, 2].map((at) => run.drive(at).path));
       await second.attach();
       expect(await areThere(), "a boot waits for the last device").toBe(false);
+      const doctor = await cluster.cfs(["doctor", ...[0, 1].flatMap((at) => ["--data", run.drive(at).path]), "--listen", cluster.address]);
+      expect(doctor.stdout.match(/the device of \S+ is missing/g)).toEqual([`the device of ${run.drive(0).path} is missing`]);
       await first.attach();
       expect(await areThere()).toBe(true);
       expect([first.path, second.path]).not.toEqual(names);

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { mustBeOutsideCfs, silentLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import { directoryError, mustBeFit, mustBePrivate } from "@cfs/drives";
-import { checkNew, DeviceIo, readIdentity, RingIo } from "@cfs/storage";
+import { checkNew, DeviceIo, isDeviceMissing, readIdentity, RingIo } from "@cfs/storage";
 import type { DeviceWish, DriveIdentity } from "@cfs/storage";
 import type { BucketAddress } from "@cfs/tier";
 
@@ -25,6 +25,12 @@ export async function checkDrive(path: string): Promise<DriveIdentity | null> {
   await mustBeFit([path]);
   await using io = await RingIo.open();
   return await (existsSync(`${path}/identity.json`) ? readIdentity(io, path) : checkNew(io, path).then(() => null));
+}
+
+/** Where the raw device of this drive was, if it has one that cannot be found. Else null. */
+export async function missingDeviceOf(path: string): Promise<string | null> {
+  const device = (await checkDrive(path))?.device;
+  return device !== undefined && (await isDeviceMissing(device, path)) ? device.path : null;
 }
 
 /**

@@ -10,7 +10,7 @@ export { planCluster } from "./plan/cluster-plan.ts";
 export type { ClusterPlan, DriveGroup } from "./plan/cluster-plan.ts";
 export type { Rebuild } from "./plan/rebuild-time.ts";
 export { serverFormats } from "./formats.ts";
-export { checkDevice, checkDrive, diskAccess, greetBucket } from "./checks.ts";
+export { checkDevice, checkDrive, diskAccess, greetBucket, missingDeviceOf } from "./checks.ts";
 export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
 export { mustNotBeOfCluster } from "./cluster-note.ts";

@@ -4,7 +4,7 @@
 import type { Drive } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
 import type { DeviceWish } from "../input/device-flags.ts";
-import { type Finding, fine, refusal, warning } from "./finding.ts";
+import { type Finding, fine, problem, refusal, warning } from "./finding.ts";
 
 /** Before the set-up. `devices`: by the directories of their drives. */
 export async function newDeviceFindings(devices: ReadonlyMap<string, DeviceWish> = new Map()): Promise<Finding[]> {
@@ -23,7 +23,22 @@ export async function newDeviceFindings(devices: ReadonlyMap<string, DeviceWish>
   return found;
 }
 
-const useOf = (what: string, problem: string): string => (problem === "" ? `${what} in use` : `no ${what}: ${shownText(problem)}`);
+/** Of a server that does not run. `driveFindings` reports what is wrong with the directories. */
+export async function missingDeviceFindings(paths: readonly string[]): Promise<Finding[]> {
+  const found: Finding[] = [];
+  for (const path of paths) {
+    const last = await (await import("@cfs/server")).missingDeviceOf(path).catch(() => null);
+    if (last === null) continue;
+    const [text, next] = [
+      `the device of ${path} is missing; it was at ${last}`,
+      "attach it; or start with --degraded, and replace the drive",
+    ];
+    found.push(problem("device.missing", shownText(text), "its server lacks this drive", next));
+  }
+  return found;
+}
+
+const useOf = (what: string, why: string): string => (why === "" ? `${what} in use` : `no ${what}: ${shownText(why)}`);
 
 /** A drive without a device uses neither passthrough nor write streams. */
 export function deviceFindings(drives: readonly Pick<Drive, "node" | "path" | "device">[]): Finding[] {

@@ -8,7 +8,7 @@ import { configuredInstances, configuredServers, type Instance, localAddress } f
 import { hasSystemd, hostUnit, isEnabled, serverUnit } from "../setup/systemd.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
-import { deviceFindings, newDeviceFindings } from "./devices.ts";
+import { deviceFindings, missingDeviceFindings, newDeviceFindings } from "./devices.ts";
 import { diskFindings } from "./disks.ts";
 import { areUnused, driveFindings, vanishedFindings } from "./drives.ts";
 import { type Finding, warning } from "./finding.ts";
@@ -65,6 +65,7 @@ async function examineServer(flags: ServerStartFlags, instance: Instance | null,
   if (instance !== null && found.length === 0)
     found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(instance.unit, signal) : null }, instance));
   if (!isSetUp) found.push(...(await newDeviceFindings(own.devices)));
+  else if (!isRunning) found.push(...(await missingDeviceFindings(own.data)));
   found.push(...(await portFindings({ ...own, isRunning }, signal)));
   return { found, data: own.data, address: isSetUp ? localAddress(own.listen) : null, isRunning };
 }

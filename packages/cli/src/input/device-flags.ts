@@ -1,6 +1,6 @@
 /** The flags that give new drives raw devices, and the question before one is wiped. */
 import { resolve } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, withoutCallNames } from "@cfs/core";
 import { type Command, Option } from "commander";
 import type { Ui } from "../output/output.ts";
 import { confirm } from "./confirm.ts";
@@ -64,8 +64,9 @@ export async function wipingIfAllowed<T>({ wipe, yes }: WipeFlags, ui: Ui, attem
   } catch (reason) {
     const isFilled = reason instanceof CfsError && reason.code === "NOT_EMPTY" && String(reason.details["next"]).includes("--wipe");
     if (!wipe || !isFilled) throw reason;
-    if (!yes && !process.stdin.isTTY) throw new UsageError(`--wipe would destroy data: ${reason.text}`, "add --yes");
-    ui.note(`${reason.text}; --wipe destroys that for good`);
+    const content = withoutCallNames(reason.text);
+    if (!yes && !process.stdin.isTTY) throw new UsageError(`--wipe would destroy data: ${content}`, "add --yes");
+    ui.note(`${content}; --wipe destroys that for good`);
     if (!yes) await confirm("Destroy all data on this device?", ui);
     return attempt(true);
   }

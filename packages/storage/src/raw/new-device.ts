@@ -29,6 +29,7 @@ export interface NewDeviceParts {
 export const deviceBytesMin: number = 256 << 20;
 const deviceBytesMax = shareBlocksMax * areaCountMax * blockBytes;
 const areasPerWrite = 256;
+const otherDrive = "the data of a drive of cfs";
 
 /** The kernel refuses that while a mount, a holder or another server has the device. */
 export async function claim(io: Io, { path, users }: BlockDevice): Promise<IoFile> {
@@ -53,12 +54,13 @@ async function contentOf({ io, host }: NewDeviceParts, folder: string, device: B
   // Whoever checks may make the folder later.
   const ownIds = ((await io.list(folder).catch(nullIfMissing)) ?? []).map((name) => claimIn(name)?.id);
   const foreign = (await labelsOn(host, device, device.sizeBytes)).filter(({ deviceId }) => !ownIds.includes(deviceId));
-  const drives = foreign.map(({ clusterId }) => `the data of a drive of cfs, in cluster ${clusterId}`);
+  const drives = foreign.map(({ deviceId, clusterId }) => `${otherDrive}: drive ${deviceId.slice(0, 8)} of cluster ${clusterId}`);
   return [...(await host.signaturesOn(device)), ...new Set(drives)];
 }
 
 function notEmpty(path: string, content: readonly string[]): CfsError {
-  const next = "if you are sure that nobody needs that, add --wipe; it destroys all data on the device";
+  const check = content.some((one) => one.startsWith(otherDrive)) ? "see if its cluster still has that drive: cfs admin drive list; " : "";
+  const next = `${check}if you are sure that nobody needs that, add --wipe; it destroys all data on the device`;
   return new CfsError("NOT_EMPTY", `${path} has ${content.join(", and ")}`, { details: { next } });
 }
 
