@@ -17,6 +17,7 @@ export { Screening } from "./upkeep/check/screening.ts";
 export { fsck } from "./upkeep/check/fsck.ts";
 export { findPaths, shownName } from "./shards/views/paths.ts";
 export { reportWhile } from "./upkeep/check/running-report.ts";
+export { repairLacksSpace } from "./upkeep/repair/repairer.ts";
 export type { RepairProblem } from "./upkeep/repair/repairer.ts";
 export { differenceTexts } from "./upkeep/check/replica-verdict.ts";
 export { scrub } from "./upkeep/check/scrub.ts";

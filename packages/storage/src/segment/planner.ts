@@ -194,6 +194,11 @@ export class Planner {
     return this.#wayHome(segment, fragment) ?? this.#bestPlace(segment, fragment);
   }
 
+  /** For a damaged fragment whose own drive has refused it for lack of space. */
+  elsewhere(segment: PlannedSegment, fragment: number): number | null {
+    return this.#bestPlace(segment, fragment, true);
+  }
+
   /** A drive in the class of most fragments, for one that a rebuild has put on another class. */
   #wayHome(segment: PlannedSegment, fragment: number): number | null {
     if (this.targets.classes.length < 2 || this.isAnyAway) return null;
@@ -220,17 +225,17 @@ export class Planner {
     return homes;
   }
 
-  #bestPlace(segment: PlannedSegment, fragment: number): number | null {
+  #bestPlace(segment: PlannedSegment, fragment: number, mustLeave = false): number | null {
     const [{ id, places }, m] = [segment, shareOf(segment)];
     const others = places.filter((_, at) => at !== fragment).map(({ drive }) => drive);
     const staying = others.flatMap((index) => this.#byIndex.get(index) ?? []).filter((one) => one.presence !== "lost" && !one.isLeaving);
     const own = this.#byIndex.get(places[fragment]?.drive ?? -1);
     const hasSpace = (one: PlannedDrive): boolean =>
       !one.isFull && !one.isKeptForUsers && (!one.isKeptForState || one.driveClass === this.classOf(segment));
-    const free = this.writable.filter((one) => !others.includes(one.index) && (one === own || hasSpace(one)));
+    const free = this.writable.filter((one) => !others.includes(one.index) && (one === own ? !mustLeave : hasSpace(one)));
     const best = this.#bestOf(free, staying, id, m);
     if (best === null) return null;
-    if (own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
+    if (mustLeave || own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
     if (own.isLeaving) {
       if (this.#isLastNode) return best.index;
       const before = others.flatMap((index) => this.#byIndex.get(index) ?? []);

@@ -7,6 +7,7 @@ import { Containers } from "@cfs/storage";
 import { expect, test, vi } from "vitest";
 import { backgroundEntry } from "../../io/rates.ts";
 import { EngineBed } from "../../testing/engine-bed.ts";
+import { repairLacksSpace } from "./repairer.ts";
 
 test("two fragments of a segment never share a drive, and those without one are counted until a drive comes", async () => {
   await using bed = await EngineBed.start({ driveCount: 7 });
@@ -118,4 +119,19 @@ test("a repair that was given up gets new attempts when a check asks for it", as
   await bed.engine.allShards.repair(id, 1);
   await repairer.drain();
   expect(repairer.progress).toMatchObject({ repaired: 2, problems: [] });
+});
+
+test.each([6, 7])("a damaged fragment whose drive has no space goes to another of %i, or says what it needs", async (driveCount) => {
+  await using bed = await EngineBed.start({ driveCount });
+  const { repairer } = bed.work;
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const { id, places } = (await bed.segments())[0] ?? expect.unreachable();
+  await bed.damage(places[0]!);
+  using store = vi.spyOn(Containers.prototype, "store");
+  for (let count = driveCount === 6 ? 3 : 1; count > 0; count--) store.mockRejectedValueOnce(new CfsError("NO_SPACE", "planted"));
+  repairer.add(id, 0);
+  await repairer.drain();
+  if (driveCount === 6) return expect(repairer.progress.problems).toMatchObject([{ reason: repairLacksSpace }]);
+  expect(places.map(({ drive }) => drive)).not.toContain((await bed.segments())[0]?.places[0]?.drive);
+  expect(await bed.check()).toEqual([]);
 });

@@ -15,6 +15,7 @@ import { assert, CfsError, pause, Serial, windowsOf } from "@cfs/core";
 import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
 import { isSamePlace, shardOfSegment, soundSegment } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
+import { lacksSpace } from "@cfs/storage";
 import type { Balance, SegmentStore } from "@cfs/storage";
 import type { Rates } from "../../io/rates.ts";
 import type { Shards } from "../../shards/shards.ts";
@@ -45,6 +46,9 @@ const aheadMax = 256;
 const usualFragmentBytes = 512 << 10;
 /** A fragment that waits for a measurement of its drive looks so often. */
 const spaceLookMs = 100;
+
+/** The reason of a problem that costs no file. */
+export const repairLacksSpace = "its drive has no space, and no other one can take it";
 
 export interface RepairProblem {
   readonly segment: SegmentId;
@@ -372,7 +376,7 @@ export class Repairer {
   }
 
   async #rebuild(task: Task): Promise<void> {
-    const { store, shards, rebuild, clock } = this.#parts;
+    const { store, shards, clock } = this.#parts;
     const { segment: id, fragment } = task;
     const shard = shards.ofSegment(id);
     const segment = this.#due(task);
@@ -384,7 +388,7 @@ export class Repairer {
       const tookMs = clock.monotonicMs() - beganMs;
       this.#window += tookMs > slowMs ? -1 : tookMs < slowMs / 4 ? 3 : 0;
     };
-    const to = target === null ? null : await rebuild(segment, fragment, target).finally(adapt);
+    const to = target === null ? null : await this.#place(segment, fragment, target).finally(adapt);
     // Another fragment of the segment took the last free drive meanwhile.
     if (!to) return;
     const { errno } = await shard.run({ type: "relocate", segment: id, fragment, from, to });
@@ -398,6 +402,19 @@ export class Repairer {
     if (errno !== 0) return;
     this.repaired++;
     this.repairedBytes += segment.fragmentBytes;
+  }
+
+  /** A damaged fragment stays on its drive, also on a full one, unless that has no space at all. */
+  async #place(segment: Segment, fragment: number, target: number): Promise<FragmentPlace | null> {
+    const { store, rebuild } = this.#parts;
+    try {
+      return await rebuild(segment, fragment, target);
+    } catch (cause) {
+      if (!lacksSpace(cause) || target !== segment.places[fragment]?.drive) throw cause;
+      const other = store.planner.elsewhere(segment, fragment);
+      if (other === null) throw new CfsError("NO_SPACE", repairLacksSpace, { cause });
+      return rebuild(segment, fragment, other);
+    }
   }
 
   /** The next sweep frees what is left when the tenure ends. */
