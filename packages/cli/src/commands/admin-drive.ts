@@ -153,8 +153,12 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     const staying = isDone
       ? undefined
       : (await insistOnRepeatable(() => admin.driveList())).drives.find(({ driveId }) => driveId === old?.driveId);
+    const { protection, reencode, layout } = detailsOf(await insistOnRepeatable(() => admin.status()));
+    const isRedundant =
+      !(protection.isCurrent && protection.degradedBytes > 0) && (reencode.waiting === 0 || protection.drives >= (layout?.m ?? 0));
+    const end = replaceEnd({ isBack, isDone, isRedundant, staying, wait: flags.wait });
     ui.result({ drive, fragments, isBack, isDone: flags.wait && isDone }, () => {
-      ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${replaceEnd({ isBack, isDone, staying, wait: flags.wait })}`);
+      ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${end}`);
       if (staying === undefined) return;
       ui.print(`KEEP the old disk: drive ${shortId(staying.driveId)} stays in the cluster, because files may need it`);
       ui.print("if it or another drive is missing, bring it back; then the replacement goes on by itself");
@@ -167,14 +171,17 @@ interface ReplaceEnd {
   /** The directory held the drive that was to be replaced. */
   readonly isBack: boolean;
   readonly isDone: boolean;
+  /** False: data was written to too few drives meanwhile, or another drive is missing. */
+  readonly isRedundant: boolean;
   /** The old drive, if the cluster keeps it because data depends on it. */
   readonly staying: Drive | undefined;
   readonly wait: boolean;
 }
 
-function replaceEnd({ isBack, isDone, staying, wait }: ReplaceEnd): string {
+function replaceEnd({ isBack, isDone, isRedundant, staying, wait }: ReplaceEnd): string {
   if (isBack) return "is the same drive as before and is in service again; the server repairs what it missed";
   if (!wait) return "gets the data of the old drive; keep the old disk until that has ended; see: cfs admin status";
+  if (isDone && !isRedundant) return "has replaced the old drive, but other data still lacks redundancy; see: cfs admin status";
   if (isDone) return "has replaced the old drive; all data is redundant again";
   if (staying === undefined) return "has replaced the old drive, but some data is not rebuilt yet; see: cfs admin status";
   return "is added, but cannot get all data of the old drive yet; see: cfs admin status";
