@@ -140,6 +140,15 @@ describe.skipIf(reason !== null)("raw devices", () => {
       await third.destroy();
       await vi.waitFor(async () => expect((await drivesOf(cluster))[2]).toMatchObject({ state: "DRIVE_FAILED" }), slowly);
       await run.work(10, "without a device");
+      await cluster.stopServer();
+      cluster.serverFlags = [...cluster.serverFlags, "--degraded"];
+      await cluster.startServer();
+      expect((await drivesOf(cluster))[2]).toMatchObject({
+        state: "DRIVE_MISSING",
+        device: { path: expect.stringMatching(/^\/dev\/loop/) as string },
+      });
+      for (const words of [["status"], ["drive", "add", run.drive(2).path]])
+        expect(Object.values(await admin(cluster, ...words)).join()).toContain("NEWDIR --device NEWDEVICE");
       const heir = await TestDevice.make(join(cluster.base, "heir.img"), 1 << 30);
       const replace = (dir: string) => admin(cluster, "drive", "replace", run.drive(2).path, dir, "--device", heir.path);
       expect((await replace(run.drive(2).path)).stderr).toMatch(/name an empty directory/);
@@ -212,6 +221,7 @@ describe.skipIf(reason !== null)("raw devices", () => {
       // Journal and state need the folder, so its space counts too.
       await shell('fallocate -l $(($(df -B1 --output=avail "$1" | tail -1) - (80 << 20))) "$1/filler"', cluster.drives[0]!.path);
       await vi.waitFor(async () => expect((await status(cluster)).availableBytes).toBe(0), slowly);
+      expect((await admin(cluster, "status")).stdout).toMatch(/has \d\d MiB free, and cfs needs[^]*the device does not help/);
       await rm(`${cluster.drives[0]!.path}/filler`);
       await vi.waitFor(async () => expect((await status(cluster)).availableBytes).toBeGreaterThan(0.95 * emptyBytes), slowly);
       await using file = await open(join(mount.path, "again"), "w");
@@ -235,8 +245,22 @@ describe.skipIf(reason !== null)("raw devices", () => {
 
       const { path } = await TestDevice.make(join(cluster.base, "other.img"), deviceBytes);
       const flags = ["--data", await folder(cluster, "a"), "--data", await folder(cluster, "b"), "--device", path, "--device", path];
-      expect(await cluster.cfs(["doctor", ...flags])).toMatchObject({ code: 3, stdout: expect.stringContaining("is the same device as") });
+      expect(await cluster.cfs(["doctor", ...flags])).toMatchObject({
+        code: 3,
+        stdout: expect.stringContaining("is the same device as") as string,
+      });
       expect((await admin(cluster, "drive", "add", path)).stderr).toMatch(/is not a directory[^]*--device/);
+    });
+  });
+
+  test("a replacement does not call data redundant that was written to one drive", patiently, async () => {
+    await withCluster({ drives: 2, deviceBytes, serverFlags: ["--rebuild-rate", "1M"] }, async (cluster) => {
+      await cluster.devices[1]!.destroy();
+      await vi.waitFor(async () => expect((await drivesOf(cluster))[1]).toMatchObject({ state: "DRIVE_FAILED" }), slowly);
+      await store(await cluster.mount(), new Map([["large", randomBytes(40 << 20)]]));
+      const { path } = await TestDevice.make(join(cluster.base, "heir.img"), deviceBytes);
+      const replaced = await must(cluster, "drive", "replace", cluster.drives[1]!.path, await folder(cluster, "heir"), "--device", path);
+      expect(replaced).toContain("other data still lacks redundancy");
     });
   });
 

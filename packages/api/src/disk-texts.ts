@@ -58,6 +58,11 @@ export function diskName({ device, model, serial }: Disk): string {
   return `${model || device}${serial && `, serial ${serial}`}`;
 }
 
+/** The directory beside a raw device is small, so its successor needs a device too. */
+export function replaceCommand({ driveId, device }: { readonly driveId: string; readonly device?: object | null }): string {
+  return `cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR${device ? " --device NEWDEVICE" : ""}`;
+}
+
 /** Ends a sentence about a drive. Empty if nothing is known that a label would show. */
 export function diskSuffix(disks: readonly Disk[] = []): string {
   const names = disksToPull(disks).flatMap((disk) => (disk.model + disk.serial === "" ? [] : `disk ${diskName(disk)}`));

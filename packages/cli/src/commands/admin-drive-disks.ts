@@ -1,6 +1,6 @@
 /** `cfs admin drive locate|auto-drain`: which disk to pull, and what happens before it dies. */
 import type { LocatedDrive } from "@cfs/api";
-import { diskRows, slotText } from "@cfs/api/disk-texts";
+import { diskRows, replaceCommand, slotText } from "@cfs/api/disk-texts";
 import { oneOf, shellWord } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
@@ -17,7 +17,7 @@ interface LocateFlags extends ServerFlags {
 const nameOf = ({ driveId, path, node }: LocatedDrive): string => `drive ${shortId(driveId)}${path && ` (${path})`} of server ${node}`;
 
 function printPlace(drive: LocatedDrive, neighbours: readonly LocatedDrive[], ui: Ui): void {
-  const { driveId, state, host, labels, disks } = drive;
+  const { state, host, labels, disks } = drive;
   const row = (name: string, text: string): void => ui.print(`  ${name.padEnd(6)}  ${text}`);
   ui.print(`${nameOf(drive)} is ${state}`);
   row("host", [host || "?", ...labels.filter((label) => !label.startsWith("host="))].join(", "));
@@ -29,8 +29,7 @@ function printPlace(drive: LocatedDrive, neighbours: readonly LocatedDrive[], ui
   for (const other of neighbours) ui.print(`${ui.paint("yellow", "on the same disk:")} ${nameOf(other)}, which is ${other.state}`);
   if (state === "away") ui.print("its server does not answer, so these are the last known values");
   if (state === "draining") ui.print("wait until the drive is empty, before you pull the disk; see: cfs admin status");
-  if (state === "ok" || state === "suspect")
-    ui.print(`the drive is in use; to move its data first: cfs admin drive replace ${shortId(driveId)} NEWDIR`);
+  if (state === "ok" || state === "suspect") ui.print(`the drive is in use; to move its data first: ${replaceCommand(drive)}`);
 }
 
 async function runLocate(word: string, { server, light }: LocateFlags, ui: Ui): Promise<void> {

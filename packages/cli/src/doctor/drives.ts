@@ -12,7 +12,7 @@ export interface DriveFacts {
   readonly device: number;
   readonly freeBytes: number;
   readonly sizeBytes: number;
-  /** The size of its raw device, if it has one. */
+  /** The size of its raw device, if it has one; 0 for one that it is to get. */
   readonly deviceBytes?: number | undefined;
 }
 
@@ -50,22 +50,27 @@ export function judgeDrive(drive: DriveFacts, earlier: readonly DriveFacts[]): F
   return [fine("drive", `${path} is ${drive.isEmpty ? "empty" : "a drive"}, on ${mount.type}, with ${formatBytes(freeBytes)} free`)];
 }
 
-async function factsOf(path: string): Promise<DriveFacts> {
+async function factsOf(path: string, getsDevice: boolean): Promise<DriveFacts> {
   const identity = await (await import("@cfs/server")).checkDrive(path);
   const isEmpty = identity === null;
   const real = `${realpathSync(path)}/`;
   const above = listMounts().filter(({ mountpoint }) => mountpoint === "/" || real.startsWith(`${mountpoint}/`));
   const mount = above.toSorted((one, other) => one.mountpoint.length - other.mountpoint.length).at(-1);
   const { bsize, bavail, blocks } = statfsSync(path);
-  const sizes = { freeBytes: bsize * bavail, sizeBytes: bsize * blocks, deviceBytes: identity?.device?.sizeBytes };
+  const sizes = {
+    freeBytes: bsize * bavail,
+    sizeBytes: bsize * blocks,
+    deviceBytes: isEmpty && getsDevice ? 0 : identity?.device?.sizeBytes,
+  };
   return { path, isEmpty, mount: mount ?? { mountpoint: "/", type: "an unknown file system" }, device: statSync(path).dev, ...sizes };
 }
 
-export async function driveFindings(paths: readonly string[]): Promise<Finding[]> {
+/** `withDevices`: those that are to get a raw device. */
+export async function driveFindings(paths: readonly string[], withDevices: readonly string[] = []): Promise<Finding[]> {
   const [found, earlier]: [Finding[], DriveFacts[]] = [[], []];
   for (const path of paths) {
     try {
-      const facts = await factsOf(path);
+      const facts = await factsOf(path, withDevices.includes(path));
       found.push(...judgeDrive(facts, earlier));
       earlier.push(facts);
     } catch (reason) {

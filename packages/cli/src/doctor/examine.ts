@@ -50,6 +50,7 @@ async function mountedClusterFindings(signal: AbortSignal): Promise<Finding[]> {
 interface OwnServer {
   readonly found: readonly Finding[];
   readonly data: readonly string[];
+  readonly withDevices: readonly string[];
   /** Null before its set-up. */
   readonly address: ServerAddress | null;
   readonly isRunning: boolean;
@@ -67,7 +68,13 @@ async function examineServer(flags: ServerStartFlags, instance: Instance | null,
   if (!isSetUp) found.push(...(await newDeviceFindings(own.devices)));
   else if (!isRunning) found.push(...(await missingDeviceFindings(own.data)));
   found.push(...(await portFindings({ ...own, isRunning }, signal)));
-  return { found, data: own.data, address: isSetUp ? localAddress(own.listen) : null, isRunning };
+  return {
+    found,
+    data: own.data,
+    withDevices: [...(own.devices?.keys() ?? [])],
+    address: isSetUp ? localAddress(own.listen) : null,
+    isRunning,
+  };
 }
 
 export async function examine({ server: named, s3, s3Endpoint, ...flags }: DoctorFlags, signal: AbortSignal): Promise<Finding[]> {
@@ -84,7 +91,10 @@ export async function examine({ server: named, s3, s3Endpoint, ...flags }: Docto
     found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || own.address === null))));
   const paths = servers.flatMap(({ data }) => data);
   found.push(
-    ...(await driveFindings(paths)),
+    ...(await driveFindings(
+      paths,
+      servers.flatMap(({ withDevices }) => withDevices),
+    )),
     ...(await diskFindings(paths, own?.isRunning ?? false)),
     ...servers.flatMap((one) => one.found),
   );

@@ -260,7 +260,10 @@ async function checkHost(entry: Entry, servers: Servers, ui: Ui): Promise<void> 
   const clash = servers.find((one) => servers.some((other) => other !== one && other.options.http?.port === one.options.listen.port));
   if (clash !== undefined)
     throw new UsageError(`two servers of this host would use port ${clash.options.listen.port}; choose another --http`);
-  const found = await driveFindings(servers.flatMap((one) => one.options.data));
+  const found = await driveFindings(
+    servers.flatMap((one) => one.options.data),
+    servers.flatMap((one) => [...(one.options.devices?.keys() ?? [])]),
+  );
   for (const one of servers) found.push(...(await portFindings({ ...one.options, isRunning: one.isRunning }, ui.signal)));
   mustBeFit([...found, await diskAccessFinding(), memoryFinding(undefined, servers.length), ...(await ntpFindings(ui.signal))], ui);
   await checkEntry(entry, options);

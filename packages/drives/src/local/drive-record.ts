@@ -24,6 +24,13 @@ export function deviceOf(drive: { readonly device: AttachedDevice | null } | nul
   return { device: { path, canZero, lostBytes, passthroughProblem, streamsProblem, directoryFileSystem } };
 }
 
+/** That of a drive out of service, which was last seen at this path. */
+export function lastDeviceAt(path: string | undefined): Pick<Drive, "device"> {
+  if (path === undefined) return {};
+  const why = "the drive is not in service";
+  return { device: { path, canZero: true, lostBytes: 0, passthroughProblem: why, streamsProblem: why, directoryFileSystem: 0 } };
+}
+
 /** A device that has lost both copies of a table is suspect, whatever its errors say. */
 export function lossOn(
   drive: { readonly device: AttachedDevice | null } | null,

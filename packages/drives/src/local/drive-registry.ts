@@ -3,9 +3,9 @@
  * that is in service.
  *
  *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
- *   "/srv/d1", "state": "member" | "removed" }], "plan": { see copy-plan.ts }, "noteHome":
- *   "/var/lib/cfs", "checksum": CRC-32 of the JSON without this field and without spaces; since
- *   0.5.0 }
+ *   "/srv/d1", "state": "member" | "removed", perhaps "devicePath" }], "plan": { see
+ *   copy-plan.ts }, "noteHome": "/var/lib/cfs", "checksum": CRC-32 of the JSON without this field
+ *   and without spaces; since 0.5.0 }
  *
  * Why: drives come and go while the server runs, and the command line of the next start knows
  * nothing of it. The table in the state says what counts; the registry says where a drive was last
@@ -29,6 +29,8 @@ export interface RegisteredDrive {
   /** Absolute. */
   readonly path: string;
   readonly state: "member" | "removed";
+  /** Where its raw device was last seen. Only for people. */
+  readonly devicePath?: string | undefined;
 }
 
 export interface DriveRegistry {
@@ -60,9 +62,9 @@ export function parseRegistry(text: string): DriveRegistry | null {
   if (format !== registryFormat || typeof sequence !== "number" || typeof nodeId !== "string" || !Array.isArray(drives)) return null;
   if (plan !== undefined && !isCopyPlan(plan)) return null;
   const entries = drives.flatMap((entry: unknown): RegisteredDrive[] => {
-    const { driveId, path, state } = (entry ?? {}) as Readonly<Record<string, unknown>>;
+    const { driveId, path, state, devicePath } = (entry ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof driveId !== "string" || typeof path !== "string" || (state !== "member" && state !== "removed")) return [];
-    return [{ driveId, path, state }];
+    return [{ driveId, path, state, ...(typeof devicePath === "string" && { devicePath }) }];
   });
   return { sequence, nodeId, drives: entries, ...(plan !== undefined && { plan }), ...(typeof noteHome === "string" && { noteHome }) };
 }

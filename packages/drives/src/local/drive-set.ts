@@ -18,7 +18,7 @@ import { CopyKeeper } from "../state/copy-keeper.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
 import { StateCopies } from "../state/state-copies.ts";
 import { DriveHealth } from "./drive-health.ts";
-import { blankDrive, deviceOf, lossOn } from "./drive-record.ts";
+import { blankDrive, deviceOf, lastDeviceAt, lossOn } from "./drive-record.ts";
 import { readRegistry, writeRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
 import { DriveReturn } from "./drive-return.ts";
@@ -87,12 +87,15 @@ interface Member {
   exit: "stays" | "leaves" | "released";
   health: DriveHealth;
   site?: DriveSite;
+  /** Where its raw device is, or was last seen. */
+  devicePath: string | undefined;
   readonly errors: { readErrors: number; writeErrors: number; checksumErrors: number };
 }
 
-function newMember(driveId: string, path: string, drive: Drive | null, reason = ""): Member {
+function newMember(driveId: string, path: string, drive: Drive | null, reason = "", lastDevicePath?: string): Member {
   const errors = { readErrors: 0, writeErrors: 0, checksumErrors: 0 };
-  return { driveId, path, drive, outage: { state: "DRIVE_MISSING", reason }, exit: "stays", health: new DriveHealth(), errors };
+  const devicePath = drive?.device?.facts.path ?? lastDevicePath;
+  return { driveId, path, drive, devicePath, outage: { state: "DRIVE_MISSING", reason }, exit: "stays", health: new DriveHealth(), errors };
 }
 
 export class DriveSet {
@@ -168,11 +171,11 @@ export class DriveSet {
     this.#registrySequence = registry?.sequence ?? 0;
     this.#noteHome = registry?.noteHome;
     this.#removed = (registry?.drives ?? []).filter(({ state }) => state === "removed");
-    for (const { driveId, path, state } of registry?.drives ?? []) {
+    for (const { driveId, path, state, devicePath } of registry?.drives ?? []) {
       if (state === "removed") continue;
       const drive = open.find((one) => one.driveId === driveId) ?? null;
       const reason = unusable.find((one) => one.path === path)?.reason ?? "it was missing when the server started";
-      this.#members.push(newMember(driveId, drive?.path ?? path, drive, reason));
+      this.#members.push(newMember(driveId, drive?.path ?? path, drive, reason, devicePath));
     }
     for (const drive of open)
       if (this.#member(drive.driveId) === undefined) this.#members.push(newMember(drive.driveId, drive.path, drive));
@@ -203,11 +206,12 @@ export class DriveSet {
     return this.#members.map((member) => this.#shown(member));
   }
 
-  #shown({ driveId, path, drive, outage, health, errors, site }: Member): ShownDrive {
+  #shown({ driveId, path, drive, outage, health, errors, site, devicePath }: Member): ShownDrive {
     const { driveClass = "", fileSystem = 0 } = site ?? {};
+    const device = drive === null ? lastDeviceAt(devicePath) : deviceOf(drive, fileSystem);
     const { state, reason } = lossOn(drive) ?? health.verdict(this.#parts.clock.monotonicMs());
     const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
-    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass, ...errors, ...shown, ...deviceOf(drive, fileSystem) };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, driveClass, ...errors, ...shown, ...device };
   }
 
   /** Takes over what the coordinator knows. Safe to repeat. */
@@ -380,7 +384,14 @@ export class DriveSet {
     const known = this.#member(driveId);
     const member = known ?? newMember(driveId, path, drive);
     if (known === undefined) this.#members.push(member);
-    Object.assign(member, { path, drive, site, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
+    Object.assign(member, {
+      path,
+      drive,
+      site,
+      devicePath: drive.device?.facts.path,
+      exit: "stays",
+      health: new DriveHealth(),
+    } satisfies Partial<Member>);
     open.push(drive);
     this.onChange?.();
     await this.#writeRegistry();
@@ -431,7 +442,10 @@ export class DriveSet {
   }
 
   #registeredDrives(): RegisteredDrive[] {
-    return [...this.#members.map(({ driveId, path }): RegisteredDrive => ({ driveId, path, state: "member" })), ...this.#removed];
+    return [
+      ...this.#members.map(({ driveId, path, devicePath }): RegisteredDrive => ({ driveId, path, state: "member", devicePath })),
+      ...this.#removed,
+    ];
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {

@@ -6,6 +6,7 @@
  */
 import { access, constants, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
+import { replaceCommand } from "@cfs/api/disk-texts";
 import { CfsError, mustBeOutsideCfs, shellWord, unless } from "@cfs/core";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
 import type { DeviceWish, DriveIdentity, DriveOwner, DriveParts } from "@cfs/storage";
@@ -90,10 +91,13 @@ export async function openOrFormat(
       details: { next: "empty the directory to use it as a new drive" },
     });
   }
-  if (wish === undefined) return Drive.open(parts, path, owner);
-  if (wish.path !== identity.device?.path) throw notItsDevice(path, identity);
-  // A new disk can have the name of the old one.
-  return Drive.open(parts, path, owner).catch((reason: unknown) => {
-    throw CfsError.from(reason).code === "NO_DEVICE" ? notItsDevice(path, identity) : reason;
+  if (wish !== undefined && wish.path !== identity.device?.path) throw notItsDevice(path, identity);
+  return Drive.open(parts, path, owner).catch((cause: unknown) => {
+    const { code, text, details } = CfsError.from(cause);
+    if (code !== "NO_DEVICE" || identity.device === undefined || "next" in details) throw cause;
+    // A new disk can have the name of the old one.
+    if (wish !== undefined) throw notItsDevice(path, identity);
+    const next = `attach its device; if that is lost: ${replaceCommand(identity)}`;
+    throw new CfsError(code, text, { cause, details: { next } });
   });
 }

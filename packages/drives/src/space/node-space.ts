@@ -28,6 +28,8 @@ export interface NodeSpaceParts {
 }
 
 export class NodeSpace {
+  /** Those of drives with raw devices, as last measured. */
+  folders: readonly MeasuredDrive[] = [];
   readonly #parts: NodeSpaceParts;
 
   constructor(parts: NodeSpaceParts) {
@@ -38,6 +40,7 @@ export class NodeSpace {
     const { measure, prepared } = this.#parts;
     const drives = await measure();
     const spaces = drives.map(({ folder, ...drive }) => ({ ...drive, preparedBytes: prepared.bytes(drive.driveId, folder !== undefined) }));
+    this.folders = drives.flatMap(({ folder }) => folder ?? []);
     const folders = drives.map((drive) => drive.folder ?? drive);
     await Promise.all(
       folders.map(({ driveId, device, freeBytes, totalBytes }) => {

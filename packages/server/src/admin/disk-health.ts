@@ -1,6 +1,15 @@
 /** The reasons of the verdict that come from what disks say about themselves. Pure. */
 import type { Disk, Drive, NodeDisks, Reason } from "@cfs/api";
-import { collectorAdvice, diskSuffix, isFailing, retiredDisks, unwatchedText, warningText, wearText } from "@cfs/api/disk-texts";
+import {
+  collectorAdvice,
+  diskSuffix,
+  isFailing,
+  replaceCommand,
+  retiredDisks,
+  unwatchedText,
+  warningText,
+  wearText,
+} from "@cfs/api/disk-texts";
 import type { AutoDrain, ClusterDrives, NodeReports } from "@cfs/cluster";
 import { driveName } from "@cfs/drives";
 import type { Member } from "@cfs/drives";
@@ -35,10 +44,10 @@ export function drivesWithDisks({ drives, reports, autoDrain }: DiskParts): { dr
 const locate = ({ driveId }: NamedDrive): string => `cfs admin drive locate ${driveId.slice(0, 8)}`;
 
 function cureOf(drive: DiskFacts): { readonly advice: string; readonly command: string } {
-  const { driveId, state, disks = [], whyNotDrained = "" } = drive;
+  const { state, disks = [], whyNotDrained = "" } = drive;
   if (state === "DRIVE_DRAINING") return { advice: `pull the disk when the drive is empty: ${locate(drive)}`, command: locate(drive) };
   if (disks.length > 1) return { advice: `replace that disk in its array or volume group: ${locate(drive)}`, command: locate(drive) };
-  const command = `cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR`;
+  const command = replaceCommand(drive);
   return { advice: `${whyNotDrained && `the automatic drain waits, because ${whyNotDrained}; `}replace it: ${command}`, command };
 }
 

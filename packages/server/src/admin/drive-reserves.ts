@@ -1,5 +1,6 @@
 /** What the status knows of the reserve of each drive of this node. Pure. */
-import type { CapacityReport, Member } from "@cfs/drives";
+import { reserveOf } from "@cfs/drives";
+import type { CapacityReport, Member, OwnDrives } from "@cfs/drives";
 import type { Drive } from "@cfs/storage";
 import type { HealthFacts } from "./health.ts";
 
@@ -15,6 +16,7 @@ export function fileSystemsOf(rooms: readonly Room[], members: readonly Member[]
 export function reservesOf(
   rooms: readonly Room[],
   fileSystems: ReadonlyMap<number, number>,
+  folders: OwnDrives["space"]["folders"],
   driveOf: (index: number) => Drive | null,
 ): HealthFacts["rooms"] {
   // Drives on one file system have one ballast between them.
@@ -23,6 +25,11 @@ export function reservesOf(
     const drive = driveOf(index);
     if (drive === null) return [];
     const { path, driveId, device } = drive;
-    return { path, driveId, freeBytes, reserveBytes, hasDevice: device !== null, hasBallast: withBallast.has(fileSystems.get(index)) };
+    if (device === null) return { path, driveId, freeBytes, reserveBytes, hasBallast: withBallast.has(fileSystems.get(index)) };
+    // Only cfs fills a device. Below its own reserve, the folder makes the drive count as full.
+    const folder = folders.find((one) => one.driveId === driveId);
+    return folder
+      ? { path, freeBytes: folder.freeBytes, reserveBytes: reserveOf(folder.totalBytes), hasBallast: false, hasDevice: true }
+      : [];
   });
 }

@@ -8,7 +8,7 @@
  */
 import { fullnessOf, fullText, snapshotsText } from "@cfs/api";
 import type { Client, DifferingReplica, DriveEncryption, Reason } from "@cfs/api";
-import { diskSuffix } from "@cfs/api/disk-texts";
+import { diskSuffix, replaceCommand } from "@cfs/api/disk-texts";
 import { counted, formatBytes, formatDuration, mountName, replicatorMountpoint } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { differenceTexts } from "@cfs/engine";
@@ -100,7 +100,7 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
     readonly freeBytes: number;
     readonly reserveBytes: number;
     readonly hasBallast: boolean;
-    /** The figures are those of its raw device then. */
+    /** The figures are those of its directory then. */
     readonly hasDevice?: boolean;
   }[];
   /** What `availableBytes` would be on empty drives. */
@@ -176,10 +176,9 @@ function criticalOf(facts: HealthFacts): Reason[] {
     if (hasBallast || freeBytes >= reserveBytes) continue;
     const [left, wanted] = [`${Math.floor(freeBytes / (1 << 20))} MiB`, `${Math.ceil(reserveBytes / (1 << 20))} MiB`];
     const disk = diskSuffix(facts.drives.find((one) => one.driveId === driveId)?.disks);
-    const text = hasDevice
-      ? `the directory ${path} is full, and cfs needs space there for its journal and for deletes`
-      : `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
-    const advice = "remove files of other programs, or delete files on the mount; if df shows more space, inodes are lacking: df -i";
+    const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes${disk}`;
+    const second = hasDevice ? "make that file system larger, because the device does not help" : "delete files on the mount";
+    const advice = `remove files of other programs, or ${second}; if df shows more space, inodes are lacking: df -i`;
     found.push(reason("reserve-used", text, { subject: path, advice }));
   }
   found.push(...ofLines("repair-failed", facts.repairProblems, "more pieces of file data could not be repaired"));
@@ -205,7 +204,7 @@ export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
     // The error of a start names the file that it has missed.
     const cause = why.replace(/ has no identity\.json: .*/, " is empty, or its disk is not mounted");
     const is = (word: string): string => `${driveName(drive, drives)} is ${word}${cause && `: ${cause}`}${diskSuffix(drive.disks)}`;
-    const command = `cfs admin drive replace ${subject.slice(0, 8)} NEWDIR`;
+    const command = replaceCommand(drive);
     const replace = `replace it: ${command}; keep the old disk until that has ended`;
     if (state === "DRIVE_SUSPECT")
       return [reason("drive-suspect", is("suspect"), { subject, command, advice: `new data avoids it; if this lasts, ${replace}` })];
@@ -231,7 +230,7 @@ function fullDriveReasons({ drives, healing }: HealthFacts): Reason[] {
   const when = healing === null ? "" : "if that lasts when no data moves any more, ";
   const named = full.slice(0, problemsShown).map((drive) => {
     const text = `${driveName(drive, drives)} is full, and new data goes to other drives${diskSuffix(drive.disks)}`;
-    const command = `cfs admin drive replace ${drive.driveId.slice(0, 8)} NEWDIR`;
+    const command = replaceCommand(drive);
     const advice = `${when}remove files of other programs from its disk, or replace it with a larger one: ${command}`;
     return reason("drive-full", text, { command, advice: `${advice}; keep the old disk until that has ended` });
   });

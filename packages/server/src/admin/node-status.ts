@@ -7,7 +7,7 @@ import type { Client, FileData, SpaceSample, StatusReply, StorageReport, TierSta
 import type { ClusterDrives, ClusterNodes, ClusterTime, Finding, NodeReports, ReplicaOverview, Upgrade } from "@cfs/cluster";
 import { CfsError, hostCountOf, hostNameOf, waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
-import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
+import type { DriveSet, MeasuredSpace, OwnDrives, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Ports, Replicas, ScrubFigures } from "@cfs/engine";
 import type { KeepSums } from "@cfs/namespace";
 import type { OriginHost } from "@cfs/origin";
@@ -65,6 +65,7 @@ export interface NodeStatusParts extends Omit<OwnCallsParts, "onShutdown"> {
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "dark" | "shards">;
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
+  readonly own: Pick<OwnDrives, "space">;
   readonly io: Io;
   readonly budget: MemoryParts["budget"];
   readonly stateMemory: MemoryParts["stateMemory"];
@@ -230,7 +231,7 @@ export class NodeStatus {
       stateCopies,
       stateCopiesWanted,
       availableBytes: engine.capacity.availableBytes,
-      rooms: reservesOf(report.drives, fileSystems, driveOf),
+      rooms: reservesOf(report.drives, fileSystems, this.#parts.own.space.folders, driveOf),
       ...spaceFacts(engine),
       fileSpace: this.fileSpace,
       encryption: encryptionOf(this.#parts),

@@ -8,7 +8,8 @@ import type { DrainDetails } from "@cfs/cluster";
 import { mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 
-export interface NamedDrive extends Pick<Drive, "driveId" | "node" | "path"> {
+export interface NamedDrive extends Pick<Drive, "driveId" | "node" | "path" | "device"> {
+  /** With a raw device, those below that. */
   readonly disks?: readonly Disk[];
 }
 

@@ -3,7 +3,7 @@
  * has several. Pure.
  */
 import type { Reason } from "@cfs/api";
-import { diskSuffix } from "@cfs/api/disk-texts";
+import { diskSuffix, replaceCommand } from "@cfs/api/disk-texts";
 import { shownText } from "@cfs/core";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { reason } from "./reasons.ts";
@@ -13,8 +13,6 @@ export interface PlacedDrive extends NamedDrive {
   readonly state: string;
   /** The device number of the file system of its directory. It means nothing on other servers. */
   readonly fileSystem?: number | undefined;
-  /** With a raw device, its `disks` are those below that. */
-  readonly device?: object | null | undefined;
   readonly host?: string | undefined;
 }
 
@@ -62,7 +60,7 @@ export function sharedDiskReasons(drives: readonly PlacedDrive[], { protection, 
         isOfOneServer && group.some(({ device }) => device) && group.every(({ fileSystem }) => fileSystem === first.fileSystem);
       const [what, disk] = isByDirectory ? ["have their directories on one disk", ""] : ["share a disk", diskSuffix(first.disks)];
       const text = `${group.length} drives${whose} ${what}, ${cost}: ${paths.join(", ")}${more}${disk}`;
-      const command = `cfs admin drive replace ${last.driveId.slice(0, 8)} NEWDIR${last.device ? " --device NEWDEVICE" : ""}`;
+      const command = replaceCommand(last);
       return reason("disk-shared", text, { subject: first.driveId, command, advice: `move each to a disk of its own: ${command}` });
     });
 }

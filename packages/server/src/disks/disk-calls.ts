@@ -38,9 +38,10 @@ function locatedDrives({ engine, drives, reports, autoDrain }: DiskCallsParts): 
   };
   const left = engine.table.records.filter(({ state }) => state === "removed").map(({ node, id }) => located(node, id, "", "removed"));
   return [
-    ...members.map(({ node, driveId, path, state }) =>
-      located(node, driveId, path, state.replace("DRIVE_", "").replace("ONLINE", "ok").toLowerCase()),
-    ),
+    ...members.map(({ node, driveId, path, state, device }) => ({
+      ...located(node, driveId, path, state.replace("DRIVE_", "").replace("ONLINE", "ok").toLowerCase()),
+      ...(device && { device }),
+    })),
     ...left.filter(({ disks }) => disks.length > 0).toReversed(),
   ];
 }
@@ -55,8 +56,9 @@ export function driveNamed(all: readonly LocatedDrive[], word: string): LocatedD
   if (bySerial[0] !== undefined) return { ...bySerial[0], disks: bySerial[0].disks.filter(isMeant) };
   // A directory means its present drive, if it has one.
   const isPresent = all.some(({ path, state }) => path === word && state !== "removed");
-  const members = all.map(({ driveId, node, path, state }, index) => ({
+  const members = all.map(({ driveId, node, path, state, device }, index) => ({
     ...blankDrive(driveId, node),
+    ...(device && { device }),
     index,
     path: isPresent && state === "removed" ? "" : path,
     ...((state === "ok" || state === "suspect") && { state: "DRIVE_ONLINE" as const }),
