@@ -84,6 +84,7 @@ function absentParts(engine: OpenEngine): object {
     io: { kind: "simulated", description: "", pool: { memory: new ArrayBuffer(0) } },
     drives: { clusterId: "c0".repeat(16), nodeId: "1".repeat(32), list: [] },
     blockThreads: { description: "" },
+    own: { space: { folders: [] } },
     keys: { isOn: false },
     tier: { lead: null, settings: null },
     origins: { origins: [], node: { settings: [] } },
