@@ -97,8 +97,8 @@ describe.skipIf(whyNot !== null)("passthrough", () => {
     await expect(on("failing", `${program} errors $disk`)).resolves.toBe("");
   });
 
-  test("commands wait for a full queue", async () => {
-    await expect(on("small", `echo 8 >/sys/block/$disk/queue/nr_requests; ${program} move $disk`)).resolves.toBe("");
+  test("a full queue fails no request, and changes no byte", async () => {
+    await expect(on("small", `echo 8 >/sys/block/$disk/queue/nr_requests; ${program} crowd $disk`)).resolves.toBe("");
   });
 
   test("a write outlasts a reset of the controller", async () => {

@@ -157,7 +157,8 @@ fn loads(size: usize) -> [Vec<Request>; 3] {
     [vec![(0, vec![(0, 8 * MIB)])], vec![(size - 8 * MIB, scattered)], many.collect()]
 }
 
-fn move_bytes(device: &Device) {
+/// With a full queue, a few commands fail without harm (view_pages.rs).
+fn move_bytes(device: &Device, is_queue_full: bool) {
     let size = device.text("size").unwrap().trim().parse::<usize>().unwrap() * 512;
     let mut carriers = Carrier::all();
     let lane = device.lane();
@@ -170,7 +171,7 @@ fn move_bytes(device: &Device) {
             carrier.memory().fill(0);
             assert_eq!(carrier.run(Operation::Read, &lane, requests), lengths);
             assert!(carrier.memory() == bytes, "commands read what they have written");
-            assert_eq!(device.counted_sectors(), counted, "the block layer has moved nothing");
+            assert!(is_queue_full || device.counted_sectors() == counted, "the block layer has moved nothing");
             for (offset, views) in requests {
                 let expected = views.iter().map(|&(at, length)| &bytes[at..][..length]).collect::<Vec<_>>().concat();
                 assert!(read_blocks(&lane, *offset, expected.len()) == expected, "the block device has the bytes at {offset}");
@@ -236,7 +237,8 @@ fn main() {
             open_lane(&file, false, true);
             println!("{}", lane_problems(file.as_raw_fd()).unwrap().passthrough.unwrap_or_default());
         }
-        "move" => move_bytes(&device),
+        "move" => move_bytes(&device, false),
+        "crowd" => move_bytes(&device, true),
         "errors" => meet_errors(&device),
         "reset" => meet_reset(&device),
         "die" => die_writing(&device),

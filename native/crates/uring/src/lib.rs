@@ -26,6 +26,7 @@ mod probe;
 mod reactor;
 mod ring;
 mod signal;
+mod view_pages;
 
 pub use arena::{Arena, REGION_BYTES};
 pub use driver::{Driver, Options};

@@ -59,7 +59,7 @@ impl Command {
         bytes
     }
 
-    /// The entry points to `views`, and the kernel may read them as late as the command ends.
+    /// The entry points to `views`. It must pass `ViewPages` before it is submitted.
     pub fn entry(self, generic: RawFd, views: &[libc::iovec]) -> squeue::Entry128 {
         let command = Self { address: views.as_ptr() as u64, length: views.len() as u32, ..self };
         opcode::UringCmd80::new(types::Fd(generic), NVME_URING_CMD_IO_VEC).cmd(command.bytes()).build()
@@ -76,6 +76,17 @@ impl Command {
             status => Err(error_of(status)),
         }
     }
+}
+
+/// The entry with another address of its views. Also returns where they were, and their count.
+pub fn with_views_at(entry: squeue::Entry128, views: *const libc::iovec) -> (squeue::Entry128, *const libc::iovec, usize) {
+    const COMMAND_AT: usize = 48;
+    // SAFETY: an entry is the 128 initialised bytes that the kernel reads.
+    let mut bytes: [u8; 128] = unsafe { std::mem::transmute(entry) };
+    let (address, count) = (u64::from_ne_bytes(field(&bytes, COMMAND_AT + 24)), u32::from_ne_bytes(field(&bytes, COMMAND_AT + 36)));
+    bytes[COMMAND_AT + 24..][..8].copy_from_slice(&(views as u64).to_ne_bytes());
+    // SAFETY: as above.
+    (unsafe { std::mem::transmute::<[u8; 128], squeue::Entry128>(bytes) }, address as *const libc::iovec, count as usize)
 }
 
 /// For the result of a command that is not 0. A positive one is a status, and counts no bytes.

@@ -20,6 +20,7 @@ use crate::claims::{CLAIMS_MAX, Claims};
 use crate::flight::{Flight, Operation};
 use crate::lane::Lane;
 use crate::nvme;
+use crate::view_pages::{PAGE_COUNT, ViewPages};
 
 /// Commands of one request that are in flight at most.
 const WINDOW: u32 = 16;
@@ -35,6 +36,7 @@ struct Split {
     entries: Vec<Entry128>,
     sent_count: usize,
     ended_count: usize,
+    window: usize,
     result: i32,
 }
 
@@ -45,20 +47,23 @@ unsafe impl Send for Split {}
 pub struct Passthrough {
     slots: u32,
     signal: Option<RawFd>,
-    ring: Option<(IoUring<Entry128, Entry32>, Arc<Claims>)>,
+    ring: Option<(IoUring<Entry128, Entry32>, Arc<Claims>, ViewPages)>,
     splits: Vec<Split>,
     request_count: usize,
-    queued: VecDeque<Entry128>,
+    /// The windows of all requests. Each command needs a page for its views.
+    window_sum: usize,
+    /// With their slots.
+    queued: VecDeque<(u32, Entry128)>,
 }
 
 impl Passthrough {
     /// Completions raise the eventfd `signal`, and make `poll_fd` readable.
     pub fn new(slots: u32, signal: Option<RawFd>) -> Self {
-        Self { slots, signal, ring: None, splits: Vec::new(), request_count: 0, queued: VecDeque::new() }
+        Self { slots, signal, ring: None, splits: Vec::new(), request_count: 0, window_sum: 0, queued: VecDeque::new() }
     }
 
     /// Deferred task work would need a single issuer, which claims.rs rules out.
-    fn open(&self) -> io::Result<(IoUring<Entry128, Entry32>, Arc<Claims>)> {
+    fn open(&self) -> io::Result<(IoUring<Entry128, Entry32>, Arc<Claims>, ViewPages)> {
         let ring: IoUring<Entry128, Entry32> = IoUring::builder()
             .setup_submit_all()
             .setup_coop_taskrun()
@@ -74,12 +79,12 @@ impl Passthrough {
         }
         // SAFETY: the ring stays open while the kernel duplicates its descriptor.
         let claims = Claims::new(unsafe { BorrowedFd::borrow_raw(ring.as_raw_fd()) }.try_clone_to_owned()?);
-        Ok((ring, claims))
+        Ok((ring, claims, ViewPages::new()?))
     }
 
     fn prepare(&mut self, lane: &Lane, flight: &Flight) -> io::Result<()> {
         let claims = match &self.ring {
-            Some((_, claims)) => claims,
+            Some((_, claims, _)) => claims,
             None => {
                 self.splits.resize_with(self.slots as usize, Split::default);
                 &self.ring.insert(self.open()?).1
@@ -97,8 +102,15 @@ impl Passthrough {
             return false;
         }
         let split = &mut self.splits[slot as usize];
-        assert!(split.lane.replace(Arc::clone(lane)).is_none(), "a slot has one request at a time");
+        assert!(split.lane.is_none(), "a slot has one request at a time");
         namespace.split(flight, &mut split.views, &mut split.entries);
+        split.window = split.entries.len().min(WINDOW as usize);
+        // A drive that hangs can have all pages, and the others must not wait for it.
+        if self.window_sum + split.window > PAGE_COUNT as usize {
+            return false;
+        }
+        self.window_sum += split.window;
+        split.lane = Some(Arc::clone(lane));
         (split.sent_count, split.ended_count, split.result) = (0, 0, flight.remaining() as i32);
         self.request_count += 1;
         self.fill_window(slot);
@@ -107,8 +119,8 @@ impl Passthrough {
 
     fn fill_window(&mut self, slot: u32) {
         let split = &mut self.splits[slot as usize];
-        let end = split.entries.len().min(split.ended_count + WINDOW as usize);
-        self.queued.extend(split.entries[split.sent_count..end].iter().map(|entry| entry.clone().user_data(slot.into())));
+        let end = split.entries.len().min(split.ended_count + split.window);
+        self.queued.extend(split.entries[split.sent_count..end].iter().map(|entry| (slot, entry.clone())));
         split.sent_count = end;
     }
 
@@ -129,6 +141,7 @@ impl Passthrough {
         }
         split.lane = None;
         self.request_count -= 1;
+        self.window_sum -= split.window;
         Some(split.result)
     }
 
@@ -138,17 +151,21 @@ impl Passthrough {
 
     /// Readable while results wait. None while nothing is in flight.
     pub fn poll_fd(&self) -> Option<RawFd> {
-        self.ring.as_ref().filter(|_| self.request_count > 0).map(|(ring, _)| ring.as_raw_fd())
+        self.ring.as_ref().filter(|_| self.request_count > 0).map(|(ring, ..)| ring.as_raw_fd())
     }
 
     /// Submits what is queued. False: the kernel is short of memory, so call it again soon.
     pub fn flush(&mut self) -> io::Result<bool> {
-        let Some((ring, _)) = &mut self.ring else { return Ok(true) };
+        let Some((ring, _, pages)) = &mut self.ring else { return Ok(true) };
         loop {
             let mut submission = ring.submission();
-            // SAFETY: the split keeps the views of an entry, and the flight's owner their memory.
-            while self.queued.front().is_some_and(|entry| unsafe { submission.push(entry) }.is_ok()) {
-                self.queued.pop_front();
+            while !submission.is_full()
+                && let Some((slot, entry)) = self.queued.pop_front()
+            {
+                // SAFETY: the split keeps the views of an entry.
+                let (page, entry) = unsafe { pages.take(entry) };
+                // SAFETY: the page and the memory of the flight stay until the completion.
+                unsafe { submission.push(&entry.user_data(u64::from(page) << 32 | u64::from(slot))) }.expect("the queue has space");
             }
             let count = submission.len() as u32;
             drop(submission);
@@ -161,11 +178,12 @@ impl Passthrough {
     /// Appends (slot, result) of the requests that have ended. A `flush` must follow.
     pub fn collect(&mut self, results: &mut Vec<(u32, i32)>) -> io::Result<()> {
         while self.request_count > 0
-            && let Some((ring, _)) = &mut self.ring
+            && let Some((ring, _, pages)) = &mut self.ring
         {
             let next = ring.completion().next();
             if let Some(entry) = next {
                 let slot = entry.user_data() as u32;
+                pages.give((entry.user_data() >> 32) as u32);
                 results.extend(self.advance(slot, entry.result()).map(|result| (slot, result)));
                 continue;
             }
@@ -193,7 +211,7 @@ fn enter(ring: &IoUring<Entry128, Entry32>, count: u32, flags: EnterFlags) -> io
 impl Drop for Passthrough {
     fn drop(&mut self) {
         if self.request_count > 0 {
-            // The kernel may still read these views, and the claims of these lanes must stay.
+            // The claims of these lanes must stay.
             std::mem::forget(std::mem::take(&mut self.splits));
         }
     }
@@ -212,7 +230,7 @@ mod tests {
         let mut flight = Flight::default();
         flight.begin(Operation::Read, -1, 0, &[ForeignView { address: 4096 as *mut u8, length: 20 * 4096 }]);
         flight.set_lane(Some(Arc::clone(&lane)));
-        let mut passthrough = Passthrough::new(4, None);
+        let mut passthrough = Passthrough::new(64, None);
         assert!(passthrough.start(3, &flight), "{:?}", lane.problems());
         (passthrough, lane)
     }
@@ -225,6 +243,17 @@ mod tests {
             assert_eq!(passthrough.advance(3, 0), None);
         }
         assert_eq!(passthrough.advance(3, 0), Some(20 * 4096));
+    }
+
+    #[test]
+    fn requests_beyond_the_pages_go_to_the_block_descriptor() {
+        let (mut passthrough, lane) = started();
+        let mut flight = Flight::default();
+        flight.begin(Operation::Read, -1, 0, &[ForeignView { address: 4096 as *mut u8, length: 20 * 4096 }]);
+        flight.set_lane(Some(lane));
+        assert_eq!((4..64).filter(|&slot| passthrough.start(slot, &flight)).count(), 31);
+        while passthrough.advance(3, 0).is_none() {}
+        assert!(passthrough.start(63, &flight));
     }
 
     #[test]

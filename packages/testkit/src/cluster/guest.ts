@@ -164,7 +164,7 @@ export class Guest {
   /** Returns the output of a script that must succeed. */
   async must(script: string, timeoutMs?: number): Promise<string> {
     const { code, stdout, stderr } = await this.run(script, timeoutMs);
-    if (code !== 0) throw new Error(`a script in the guest ended with ${code}:\n${script}\n${stdout}\n${stderr}`);
+    if (code !== 0) throw new Error(`a script in the guest ended with ${code}:\n${script}\n${stdout}\n${stderr}\n${this.console}`);
     return stdout;
   }
 

@@ -106,7 +106,7 @@ fn a_ring_holds_the_block_descriptor_until_the_lane_is_forgotten() {
 fn more_commands_than_the_ring_holds_all_end() {
     for prefers_epoll in [false, true] {
         let (mut reactor, arena) = (Reactor::open(256, prefers_epoll).unwrap(), Arena::new(1, 0, 0).unwrap());
-        let (file, view) = (File::open("/dev/null").unwrap(), ForeignView { address: arena.start(), length: LENGTH });
+        let (file, view) = (File::open("/dev/zero").unwrap(), ForeignView { address: arena.start(), length: LENGTH });
         enter("/dev/null", file.as_raw_fd());
         // SAFETY: the arena and the descriptor outlive the loop below.
         (0..256).for_each(|slot| unsafe { reactor.transfer(slot, Operation::Read, file.as_raw_fd(), 0, &[view]) });
