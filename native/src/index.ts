@@ -6,8 +6,11 @@ export { openRing, ringCompletionWords, ringFlagDirect, ringHeaderWords, ringOpe
 export type { Ring, RingEngine, RingOptions } from "./ring.ts";
 export { type DeviceLane, openDeviceLane } from "./device-lane.ts";
 // Between processes of one machine
-export { localConnect, localPeerUid, LocalListener, LocalStream } from "./local.ts";
+export { localConnect, LocalListener, LocalStream } from "./local.ts";
 export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
+export { Admission, findUid, uidsOf } from "./admission.ts";
+export { isOfThisMachine, peerUserOf } from "./peer-user.ts";
+export type { PeerUser } from "./peer-user.ts";
 // Between machines
 export { listenForDatagrams } from "./datagram.ts";
 export type { Datagram } from "./datagram.ts";

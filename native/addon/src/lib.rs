@@ -30,6 +30,8 @@ mod local;
 mod loop_device;
 #[cfg(not(test))]
 mod memory;
+#[cfg(not(test))]
+mod netlink;
 mod pack;
 #[cfg(not(test))]
 mod passing;

@@ -8,7 +8,7 @@
  * name: a server that cannot have both does not start, so a client never meets another one there
  * than it would by TCP.
  */
-import { localPeerUid } from "@cfs/native";
+import { peerUserOf } from "@cfs/native";
 import type { Address } from "./transport.ts";
 
 const loopback = "127.0.0.1";
@@ -26,7 +26,7 @@ function nameOf(port: number): string {
  * needs no certificate to use it. All others take TLS. `fd`: a connected socket.
  */
 export function isSameUser(fd: number): boolean {
-  return localPeerUid(fd) === process.getuid?.();
+  return peerUserOf(fd) === process.getuid?.();
 }
 
 /** Where a server that listens on `address` is reached locally; null when it is not. */
