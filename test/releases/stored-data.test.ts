@@ -10,7 +10,10 @@ import { whySkipped } from "../settings.ts";
 /**
  * By command: `npm test` opens the main kinds of the last release, and `test:data` older drives.
  */
-const patterns = { first: /^b2de595e\/(bucket|cluster|nfs|pool|server|volumes)-killed\./, data: /\/(server|busy)-killed\./ };
+const patterns = {
+  first: /^4b1b8cd8\/(bucket|cluster|nfs|pool|server|volumes)-killed\./,
+  data: /\/(server|busy|devices|origin)-killed\.|^4b1b8cd8\/mount-|^b2de595e\/(bucket|cluster|nfs|pool|volumes)-killed\./,
+};
 const part = process.env["CFS_SYSTEM_TESTS"];
 
 function isChosen(name: string): boolean {
