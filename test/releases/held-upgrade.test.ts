@@ -115,6 +115,7 @@ test("one server goes back to 0.3.0 after a crash, and then finishes its upgrade
 const releases = [
   { commit: "83892ea5", version: "0.3.0", rulesVersion: 10, words: refusal },
   { commit: "b2de595e", version: "0.4.0", rulesVersion: 11, words: /this release knows only 11/ },
+  { commit: "4b1b8cd8", version: "0.5.0", rulesVersion: 12, words: /this release knows only 12/ },
 ];
 
 test.for(releases)("three servers go back to $version under a writer, and then finish their upgrade", options, async (earlier) => {

@@ -46,6 +46,7 @@ test.skipIf(why !== null)("find, du, cp and rm on a mount of 0.2.0 see no loop a
 const releases = [
   { version: "0.3.0", commit: "83892ea5" },
   { version: "0.4.0", commit: "b2de595e" },
+  { version: "0.5.0", commit: "4b1b8cd8" },
 ];
 const options = { timeout: buildMs, skip: why !== null };
 

@@ -89,6 +89,7 @@ const releases = [
   { commit: "04833741", upgrade: upgradeTogether, refusal: olderState },
   { commit: "83892ea5", upgrade: upgradeOneByOne, refusal: /this release knows only 10|the superblock has an unknown version/ },
   { commit: "b2de595e", upgrade: upgradeOneByOne, refusal: /this release knows only 11/ },
+  { commit: "4b1b8cd8", upgrade: upgradeOneByOne, refusal: /this release knows only 12/ },
 ];
 /** The programs write all the time, so a slow run also has more to verify. */
 const options = { timeout: 3 * testTimeoutMs, skip: isSkipped() };

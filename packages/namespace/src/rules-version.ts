@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 12;
+export const rulesVersionMax: number = 13;
 /** That of 0.3.0. Older rules only replay: a shard gets these before it is served. */
 export const rulesVersionMin: number = 10;
 /** The first version with the S3 tier. */
