@@ -43,7 +43,7 @@ describe.skipIf(reason !== null)("one file", () => {
     ["none", 1],
   ] as const)("with --cache-mode %s holds what the model holds", { timeout: 120_000 }, async (mode, timesReadAgain) => {
     await withCluster({ drives: 1, replay: "pnpm exec vitest run --project system test/differential/modes.test.ts" }, async (cluster) => {
-      const mount = await cluster.mount({ flags: ["--cache-mode", mode] });
+      const mount = await cluster.mount({ flags: ["--cache-mode", mode, "--suid"] });
       const { code, stdout, stderr } = await cluster.run(program, [join(mount.path, "file"), `${seed}`, `${steps}`]);
       expect([code, stdout + stderr]).toEqual([0, expect.stringContaining("right after")]);
       const path = join(mount.path, "read");

@@ -21,6 +21,7 @@ test("old disks become a pool in three commands, and one of them can be removed"
   );
   expect(bed.cli("import").out).toMatch(/^imported 44 files .* no problems/);
   expect(bed.cli("mount", bed.mountpoint).out).toContain("any one drive may fail");
+  expect(bed.shell("findmnt -no VFS-OPTIONS m")).toContain("nosuid,nodev");
   bed.unplug("d1");
   expect(filesIn(bed.mountpoint)).toEqual(files);
   expect(bed.cli("status")).toMatchObject({ code: 3, out: expect.stringContaining("cfs pool rebuild d1") as string });

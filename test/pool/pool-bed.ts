@@ -128,7 +128,7 @@ export class PoolBed {
   }
 
   async mount(isForced = false): Promise<void> {
-    const options = { mountpoint: null, allowOther: true, isForced, logPath: this.path("log") };
+    const options = { mountpoint: null, access: { allowOther: true, noSuid: false, noDev: false }, isForced, logPath: this.path("log") };
     const { worker } = await mountPool(readConfig(this.configPath), options, listener());
     this.#worker = worker;
     this.pid = worker.pid as number;

@@ -2,7 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { run, whyNoMounts, withNodes } from "@cfs/testkit";
+import { mountAt } from "@cfs/core";
+import { Cluster, run, whyNoMounts, withNodes } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { buildMs, builtRelease } from "./built-release.ts";
 
@@ -67,4 +68,15 @@ test.for(releases)("a mount of $version reads and changes a stream, and sees no 
     expect((await readFile(path)).equals(content)).toBe(true);
     expect(await readFile(log, "utf8")).not.toContain("fragments of");
   });
+});
+
+test("a mount of 0.5.0 loses the rights that nobody asks for in its upgrade", options, async () => {
+  const release = await builtRelease("4b1b8cd8");
+  await using cluster = await Cluster.start({ drives: 1, shards: 1 });
+  const mnt = join(cluster.base, "old");
+  await mkdir(mnt);
+  expect(await cluster.run(release, ["mount", "-o", "noexec", "--server", cluster.address, mnt])).toMatchObject({ code: 0 });
+  expect(mountAt(mnt)?.options).toMatch(/^rw,noexec,/);
+  await cluster.cfsMust(["mount", "--upgrade", "--dev", mnt]);
+  expect(mountAt(mnt)?.options).toMatch(/^rw,nosuid,noexec,/);
 });

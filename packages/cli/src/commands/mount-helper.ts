@@ -4,33 +4,27 @@
  * Flags that the kernel keeps by itself (noexec, a later ro or rw) are changed by a remount of mount(8) with `-i`, which does not call this helper
  * again. Those that the session keeps stay as they were when it was mounted.
  */
-import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
 import { CfsError, mountAt, placeOf, shellWord } from "@cfs/core";
 import { mountCfs, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { useTicket } from "../input/kerberos-flags.ts";
+import { wordsDroppedByCaller } from "../mount/dropped-words.ts";
 import { fixedWords, flagsAmong } from "../mount/mount-flag-words.ts";
 import { type HelperRequest, parseHelperArguments } from "../mount/mount-helper-options.ts";
+import { remountWith } from "../mount/remount.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 import { mountOptions } from "./mount.ts";
 
 function remount(request: HelperRequest): void {
-  const flags = [
-    "remount",
-    request.ro ? "ro" : "rw",
-    request.dev ? "dev" : "nodev",
-    request.suid ? "suid" : "nosuid",
-    ...request.flagWords,
-  ];
-  const { status, stderr, error } = spawnSync("mount", ["-i", "-o", flags.join(","), request.mountpoint], {
-    encoding: "utf8",
-    timeout: 10_000,
-  });
-  if (status === 0) return;
-  const why = stderr === "" || stderr === null ? (error?.message ?? `exit code ${status ?? "none"}`) : stderr.trim().replaceAll("\n", " ");
-  throw new CfsError("NOT_PERMITTED", `${request.mountpoint} cannot be remounted with ${flags.join(",")}: ${why}`);
+  // The options come from fstab, which need not name the default. So what they leave out stays.
+  const present = mountAt(placeOf(resolve(request.mountpoint)).path)?.options.split(",");
+  const rights = (["dev", "suid"] as const).map((word) =>
+    (request[word] ?? present?.includes(`no${word}`) === false) ? word : `no${word}`,
+  );
+  const flags = ["remount", request.ro ? "ro" : "rw", ...rights, ...request.flagWords];
+  remountWith(request.mountpoint, ["-o", flags.join(",")]);
 }
 
 /**
@@ -59,10 +53,9 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     await mustBePossible(request);
     return remount(request);
   }
-  const { server, mountpoint, dev, suid, flagWords } = request;
-  const isRoot = process.getuid?.() === 0;
+  const { server, mountpoint, flagWords } = request;
   await useTicket(server, request, ui.signal);
-  const options = await mountOptions(mountpoint, { ...request, dev: dev && isRoot, suid: suid && isRoot, options: flagsAmong(flagWords) });
+  const options = await mountOptions(mountpoint, { ...request, options: flagsAmong(flagWords) });
   await mountCfs(options, false, ui.signal);
 }
 
@@ -80,5 +73,5 @@ export function mountHelperCommand(ui: Ui): Command {
   })
     .argument("[words...]", "HOST:PORT MOUNTPOINT [-sfnv] [-o options]")
     .allowUnknownOption()
-    .action(async (words: readonly string[]) => runMountHelper(parseHelperArguments(words), ui));
+    .action(async (words: readonly string[]) => runMountHelper(parseHelperArguments(words, wordsDroppedByCaller), ui));
 }

@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { checkCacheDirectory, dataThreadsMax, parseDataThreads } from "@cfs/client";
-import { formatServers, listCfsMounts, placeOf, shownText, type LogLevel } from "@cfs/core";
+import { formatServers, listCfsMounts, mountAt, placeOf, shellWord, shownText, type LogLevel } from "@cfs/core";
 import {
   type CacheMode,
   cacheModes,
@@ -26,7 +26,9 @@ import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parseOwnerId, parsePath, type ServerAddress } from "../input/parse.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import { wordsOfFstab } from "../mount/dropped-words.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
+import { remountWith } from "../mount/remount.ts";
 import { parseSubdir } from "../mount/subdir.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -40,8 +42,9 @@ export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, Kerbe
   readonly ro?: boolean;
   /** Default: as root all users, otherwise only the one who mounts. */
   readonly allowOther?: boolean;
-  readonly dev: boolean;
-  readonly suid: boolean;
+  /** Default: false. */
+  readonly dev?: boolean;
+  readonly suid?: boolean;
   readonly options?: readonly MountFlag[];
   readonly cacheMode: CacheMode;
   readonly directWrites: boolean;
@@ -55,15 +58,16 @@ export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, Kerbe
 }
 
 export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foreground" | "token">): Promise<MountOptions> {
+  const isRoot = process.getuid?.() === 0;
   return {
     server: flags.server,
     home: await certificateHome(flags.server, "files"),
     mountpoint: resolve(mountpoint),
     subdir: flags.subdir,
     readOnly: flags.ro ?? false,
-    allowOther: flags.allowOther ?? process.getuid?.() === 0,
-    allowDevices: flags.dev,
-    allowSetId: flags.suid,
+    allowOther: flags.allowOther ?? isRoot,
+    allowDevices: flags.dev === true && isRoot,
+    allowSetId: flags.suid === true && isRoot,
     flags: flags.options ?? [],
     cacheMode: flags.cacheMode,
     cache: mountCacheOf(flags),
@@ -116,12 +120,29 @@ export async function runMount(options: MountOptions, isForeground: boolean, ui:
   return isForeground ? untilUnmounted(mounted, ui.signal) : 0;
 }
 
-async function runUpgrade(path: string, command: Command, ui: Ui): Promise<void> {
+/** 0.5.0 let set-id programs and device files work unasked. */
+function withdrawRights(mountpoint: string, flags: MountFlags, ui: Ui): void {
+  const mount = mountAt(mountpoint);
+  if (mount === null) return;
+  const [present, listed] = [mount.options.split(","), wordsOfFstab(mount)];
+  const unasked = (["suid", "dev"] as const).filter((word) => !(flags[word] ?? listed.includes(word)) && !present.includes(`no${word}`));
+  if (unasked.length === 0) return;
+  const words = unasked.map((word) => `no${word}`).join(",");
+  remountWith(mountpoint, ["--options-source", "mtab", "-o", `remount,bind,${words}`]);
+  ui.note(
+    `${shownText(mountpoint)} has ${words} now; to undo that: mount -i -o remount,bind,${unasked.join(",")} ${shellWord(mountpoint)}`,
+  );
+}
+
+const upgradeFlags: ReadonlySet<string> = new Set(["upgrade", "json", "suid", "dev"]);
+
+async function runUpgrade(path: string, flags: MountFlags, command: Command, ui: Ui): Promise<void> {
   const given = command.options.filter((option) => command.getOptionValueSource(option.attributeName()) === "cli");
-  const other = given.find(({ long }) => long !== "--upgrade" && long !== "--json");
+  const other = given.find((option) => !upgradeFlags.has(option.attributeName()));
   if (other) command.error(`--upgrade keeps the options of the mount; leave out ${other.long}, or unmount and mount again`);
   const { before, after } = await upgradeMount(path, ui.signal);
   const { mountpoint, server, pid, workerPid, version } = after;
+  if (/^0\.[0-5]\./.test(before.version ?? "")) withdrawRights(mountpoint, flags, ui);
   ui.result({ mountpoint, server, pid, workerPid, version, previousVersion: before.version }, () => {
     ui.print(`${shownText(mountpoint)} runs cfs ${version} now (worker ${workerPid}); it had ${before.version}`);
   });
@@ -134,7 +155,6 @@ function dataThreadsOption(): Option {
 
 /** The flags that `cfs mount` and the mount helper share in meaning. */
 export function mountCommand(ui: Ui, ended: Ended): Command {
-  const isRoot = process.getuid?.() === 0;
   const command = newCommand({
     name: "mount",
     description: "mount the file system of a server",
@@ -159,8 +179,10 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--ro", "read only")
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
     .option("--no-allow-other", "let only the user in who mounts (default for others)")
-    .option("--no-dev", "ignore device files (always on without root)")
-    .option("--no-suid", "ignore set-id bits (always on without root)")
+    .option("--dev", "let device files work; needs root, and trust in all who write to the file system")
+    .option("--no-dev", "ignore device files (default)")
+    .option("--suid", "let set-id programs work; needs the same")
+    .option("--no-suid", "ignore set-id bits (default)")
     .option("-o, --options <list>", "flags as for mount(8): sync, dirsync, noatime, strictatime, noexec …", flag(parseFlagList))
     .addOption(
       new Option(
@@ -185,7 +207,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     "change the mount that is there to this release, without unmounting",
   );
   return command.action(async (mountpoint: string, flags: MountFlags & { readonly upgrade?: true }) => {
-    if (flags.upgrade) return runUpgrade(mountpoint, command, ui);
+    if (flags.upgrade) return runUpgrade(mountpoint, flags, command, ui);
     const cache = cacheOptionsOf(flags);
     // The unit names its cache in the environment. At a boot, a lost disk may only cost speed.
     if (cache && command.getOptionValueSource("cacheDir") === "cli") {
@@ -194,7 +216,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     }
     const server = await chosenServer(command, ui);
     await useTicket(server, flags, ui.signal);
-    const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
+    const options = await mountOptions(mountpoint, { ...flags, server });
     const code = await runMount(options, flags.foreground ?? false, ui);
     if (code !== 0) ended.exitCode = exitCodes.failed;
   });

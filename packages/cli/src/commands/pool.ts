@@ -42,6 +42,8 @@ function defineUse(define: Define): void {
     .option("-o, --options <list>", "options of FUSE, such as allow_other", (list: string, all?: string[]) => [...(all ?? []), list])
     .option("--log <file>", "the log file (default: /var/log/cfs-pool.log, or beside a configuration outside of /etc)", flag(parsePath))
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
+    .option("--suid", "let set-id programs work; needs root")
+    .option("--dev", "let device files work; needs root")
     .addOption(httpOption())
     .addOption(scrubOption("that of the configuration, or 14d"))
     .option("--force", "accept changes although too many drives are missing; this gives up their files");

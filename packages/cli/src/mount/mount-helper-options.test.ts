@@ -9,8 +9,6 @@ test("mount(8) calls with source, mount point and options", () => {
     isRemount: false,
     isFake: false,
     ro: false,
-    dev: true,
-    suid: true,
     cacheMode: "writethrough",
     directWrites: true,
     logLevel: "info",

@@ -139,7 +139,11 @@ function readWords(args: readonly string[]): HelperWords {
   return words;
 }
 
-export function parseHelperArguments(args: readonly string[]): HelperRequest {
+/** `dropped`: the options that mount(8) has left out. */
+export function parseHelperArguments(
+  args: readonly string[],
+  dropped: (source: string, mountpoint: string) => readonly string[] = () => [],
+): HelperRequest {
   const { operands, options, isFake, isSloppy } = readWords(args);
   const [source, mountpoint, ...more] = operands;
   if (source === undefined || mountpoint === undefined || more.length > 0) {
@@ -147,14 +151,12 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
   }
   const draft: Draft = {
     ro: false,
-    dev: true,
-    suid: true,
     cacheMode: "writethrough",
     directWrites: true,
     logLevel: "info",
     flags: new FlagWords(),
   };
-  for (const option of options) {
+  for (const option of [...dropped(source, mountpoint), ...options]) {
     if (!applyOption(draft, option) && !isSloppy)
       throw new UsageError(`unknown mount option "${option}"; docs/operating/cli.md lists those that there are`);
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { allowsOthers } from "./fuse-options.ts";
+import { fuseOptionsIn } from "./fuse-options.ts";
 
 test("an option of FUSE takes effect, or is refused", () => {
-  expect([[], ["rw"], ["default_permissions, allow_other", "rw"]].map(allowsOthers)).toEqual([false, false, true]);
-  expect(() => allowsOthers(["allow_other,ro"])).toThrow("no option ro");
+  expect(fuseOptionsIn(["default_permissions, allow_other", "suid"])).toEqual(["default_permissions", "allow_other", "suid"]);
+  expect(() => fuseOptionsIn(["allow_other,ro"])).toThrow("no option ro");
 });

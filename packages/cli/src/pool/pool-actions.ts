@@ -28,7 +28,7 @@ import { parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { allowsOthers } from "./fuse-options.ts";
+import { fuseOptionsIn } from "./fuse-options.ts";
 import { healthLine, printPoolStatus, printRemarks } from "./pool-status.ts";
 
 const defaultPath = "/etc/cfs/pool.conf";
@@ -42,6 +42,8 @@ export interface PoolFlags extends HttpFlags {
   readonly options?: readonly string[];
   readonly log?: string;
   readonly allowOther?: true;
+  readonly suid?: true;
+  readonly dev?: true;
   readonly force?: true;
   readonly reset?: true;
   readonly liveraid?: string;
@@ -89,10 +91,14 @@ export class PoolActions {
 
   async mount(mountpoint: string): Promise<void> {
     const [ui, { debug = false, foreground = debug, force = false, log, options = [] }] = [this.#ui, this.#flags];
-    const allowOther = allowsOthers(options) || (this.#flags.allowOther ?? process.geteuid?.() === 0);
+    const [words, isRoot] = [fuseOptionsIn(options), process.geteuid?.() === 0];
+    const allows = (word: "suid" | "dev"): boolean =>
+      isRoot && (this.#flags[word] ?? words.lastIndexOf(word) > words.lastIndexOf(`no${word}`));
+    const allowOther = words.includes("allow_other") || (this.#flags.allowOther ?? isRoot);
+    const access = { allowOther, noSuid: !allows("suid"), noDev: !allows("dev") };
     const config = readConfig(this.#flags.config ?? defaultPath);
     const logPath = log === undefined ? (foreground ? null : defaultLogPath(config)) : resolve(log);
-    const how = { mountpoint: mountpoint || null, allowOther, isForced: force, logPath, http: this.#flags.http };
+    const how = { mountpoint: mountpoint || null, access, isForced: force, logPath, http: this.#flags.http };
     const { answer, worker } = await mountPool(config, { ...how, scrubPeriodMs: this.#flags.scrubEvery }, ui);
     ui.signal.throwIfAborted();
     const status = statusIn(answer);

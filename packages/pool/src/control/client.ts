@@ -7,9 +7,12 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Address } from "@cfs/core";
 import { usableMemoryBytes } from "@cfs/core";
+import type { FuseMountOptions } from "@cfs/native";
 import { type Config, contentPaths } from "../config.ts";
 import { refusal } from "../refusal.ts";
 import { type Answer, type Event, type Report, type Request, socketAddress } from "./messages.ts";
+
+export type MountAccess = Required<Pick<FuseMountOptions, "allowOther" | "noSuid" | "noDev">>;
 
 /** What a new process has to do. */
 export interface Order {
@@ -17,7 +20,7 @@ export interface Order {
   readonly request:
     | Request
     | { readonly command: "create" }
-    | { readonly command: "mount"; readonly mountpoint: string; readonly allowOther: boolean; readonly http: Address | undefined };
+    | { readonly command: "mount"; readonly mountpoint: string; readonly access: MountAccess; readonly http: Address | undefined };
   /** Null for a process in the foreground, which logs to stderr. */
   readonly logPath: string | null;
   readonly isForced?: boolean;

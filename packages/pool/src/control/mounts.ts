@@ -8,7 +8,7 @@ import { fuseUnmount } from "@cfs/native";
 import { checkApart, type Config } from "../config.ts";
 import { realPath } from "../paths.ts";
 import { refusal } from "../refusal.ts";
-import { askRunning, type Listener, type Started, startWorker } from "./client.ts";
+import { askRunning, type Listener, type MountAccess, type Started, startWorker } from "./client.ts";
 
 /** The wait has a limit, because the number may belong to another PID namespace. */
 const exitMs = 10_000;
@@ -17,7 +17,7 @@ const pollMs = 10;
 export interface PoolMountOptions {
   /** Null for that of the configuration. */
   readonly mountpoint: string | null;
-  readonly allowOther: boolean;
+  readonly access: MountAccess;
   readonly isForced: boolean;
   readonly logPath: string | null;
   /** Where the pool serves its metrics. */
@@ -59,7 +59,7 @@ export async function mountPool(config: Config, options: PoolMountOptions, liste
       "see: cfs pool status",
     );
   const mountpoint = realPath(resolve(given));
-  const { allowOther, isForced, logPath, scrubPeriodMs } = options;
+  const { access, isForced, logPath, scrubPeriodMs } = options;
   const needed = [fileURLToPath(import.meta.url), process.execPath, ...(logPath === null ? [] : [realPath(logPath)])];
   checkApart({ ...config, content: [...config.content, ...needed] }, mountpoint);
   if (mountAt(mountpoint) !== null)
@@ -68,7 +68,7 @@ export async function mountPool(config: Config, options: PoolMountOptions, liste
     throw refusal("NOT_FOUND", `there is no directory ${mountpoint}`, `make it first: mkdir -p ${shellWord(mountpoint)}`);
   return startWorker(
     config,
-    { request: { command: "mount", mountpoint, allowOther, http: options.http }, isForced, logPath, scrubPeriodMs },
+    { request: { command: "mount", mountpoint, access, http: options.http }, isForced, logPath, scrubPeriodMs },
     listener,
   );
 }

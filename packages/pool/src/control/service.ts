@@ -9,6 +9,7 @@ import { PoolNotices } from "../notices/pool-notices.ts";
 import { closePool, type Pool } from "../pool.ts";
 import { refusal } from "../refusal.ts";
 import { poolStatus } from "../status.ts";
+import type { MountAccess } from "./client.ts";
 import type { Answer, Report, Request } from "./messages.ts";
 import { ControlSockets } from "./sockets.ts";
 
@@ -40,14 +41,14 @@ export class Service {
     this.#diskLooks.start(0);
   }
 
-  async mount(mountpoint: string, allowOther: boolean, http?: Address): Promise<FuseMount> {
+  async mount(mountpoint: string, access: MountAccess, http?: Address): Promise<FuseMount> {
     if (http !== undefined)
       this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, this.#jobs, mountpoint, http);
     if (this.#metrics !== null) addNoticeMetrics(this.#metrics.set, () => this.#notices.notifier);
     const { config, clock, logger, commits } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
     const vfs = new PoolVfs(this.#pool);
-    const options = { source: config.path, subtype: "cfs-pool", mountpoint, allowOther, noDev: !isRoot, noSuid: !isRoot };
+    const options = { source: config.path, subtype: "cfs-pool", mountpoint, ...access };
     const beforeRequests = (count: number): void => commits.sawRequests(count);
     const parts = { vfs, clock, logger, calls: this.#metrics?.calls };
     const mount = await mountFuse(parts, { ...options, beforeRequests, passthrough: config.hasPassthrough && isRoot });

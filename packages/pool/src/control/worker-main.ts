@@ -63,8 +63,8 @@ async function inspect(config: Config): Promise<Answer> {
 }
 
 async function serve(service: Service, request: Extract<Order["request"], { command: "mount" }>, logger: Logger): Promise<void> {
-  const { mountpoint, allowOther, http } = request;
-  const mount = await service.mount(mountpoint, allowOther, http);
+  const { mountpoint, access, http } = request;
+  const mount = await service.mount(mountpoint, access, http);
   const complain = (reason: unknown): void => logger.warn("a signal had no effect", { reason: CfsError.from(reason).text });
   for (const [name, repair] of [
     ["SIGUSR1", false],

@@ -49,7 +49,7 @@ async function openClusterDirectory(): Promise<TestDirectory> {
   try {
     // Ordinary users must pass: temporary directories are for root alone.
     chmodSync(cluster.base, 0o755);
-    const mount = await cluster.mount();
+    const mount = await cluster.mount({ flags: ["--suid", "--dev"] });
     const directory = openDirectoryBelow(mount.path);
     const dispose = async (): Promise<void> => {
       const isAlive = mount.isMounted && cluster.isServerRunning;
