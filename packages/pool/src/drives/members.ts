@@ -1,6 +1,9 @@
 /** How drives join a pool and return to it. These functions run between two commits. */
 import { statSync } from "node:fs";
+import { chmod, chown, stat } from "node:fs/promises";
+import { CfsError, shellWord } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
+import { ownDirectory } from "../catalog/body.ts";
 import { columnsMax, levelOfName } from "../config.ts";
 import { type Configured, mustNotBeSwapped, randomId } from "../load-store.ts";
 import { rollBack } from "../parity/intent-log.ts";
@@ -31,9 +34,28 @@ export function mustBeUsable({ catalog, drives }: Store, drive: Configured, isKn
   mustNotBeSwapped(drives, drive);
 }
 
+/**
+ * Leaves a data drive to the user who has made the pool. Its paths would lead others past the mode
+ * of the pool's root, and past the directories above the mount point.
+ */
+async function makePrivate({ logger }: Store, { path }: Drive): Promise<void> {
+  const [root, own] = await Promise.all([stat(path), stat(`${path}/${ownDirectory}`)]);
+  try {
+    if (root.uid !== own.uid) await chown(path, own.uid, root.gid);
+    if ((root.mode & 0o077) !== 0) await chmod(path, 0o700);
+  } catch (reason) {
+    const next = `run as root: chown ${own.uid} ${shellWord(path)}`;
+    if ((reason as NodeJS.ErrnoException).code === "EPERM")
+      throw refusal("ACCESS_DENIED", `the pool cannot close its drive ${path} to other users, because it has another owner`, next);
+    // A disk that has become read-only may have the only copy of a file.
+    logger.warn("a drive cannot be closed to other users", { path, reason: CfsError.from(reason).text });
+  }
+}
+
 /** Brings a drive that has its label to the state of the last commit, and uses it from then on. */
 export async function attach(store: Store, drive: Drive): Promise<void> {
   drive.lock();
+  if (drive.record.role === "data") await makePrivate(store, drive);
   if (drive.record.role === "data") await rollBack(store, drive);
   await trimWrittenThrough(store, drive);
   drive.problem = null;
