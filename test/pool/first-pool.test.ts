@@ -34,6 +34,29 @@ test("old disks become a pool in three commands, and one of them can be removed"
   expect(bed.cli("mount", bed.mountpoint).code).toBe(bed.shell("stat -c %d / . | uniq | wc -l") === "1" ? 1 : 0);
 });
 
+test("a killed pool has the files that were moved into it", async () => {
+  const bed = await PoolBed.mounted();
+  bed.populate("inbox");
+  const files = filesIn(bed.path("inbox"));
+  bed.shell(`mv inbox m/part; mv m/part m/inbox; kill -STOP ${bed.pid}`);
+  await bed.kill();
+  await bed.mount();
+  expect(filesIn(bed.path("m/inbox"))).toEqual(files);
+  await expect.poll(() => bed.status(), patiently).toMatchObject({ health: "ok", job: null });
+  await expectHealthy(bed);
+});
+
+test("other users reach files only through the mount", async () => {
+  const bed = new PoolBed({ dataCount: 1, parityCount: 1 });
+  bed.shell("chown nobody d1");
+  await bed.mount();
+  bed.shell("echo text >m/file; sync m/file; chown root m");
+  const asNobody = (path: string): string => bed.shell(`setpriv --reuid nobody --clear-groups --regid 65534 cat ${path} 2>&1 || true`);
+  expect(asNobody("m/file")).toBe("text");
+  bed.shell("chmod 700 m");
+  for (const path of ["m/file", "d1/file"]) expect(asNobody(path)).toContain("Permission denied");
+});
+
 test("files of missing drives can be changed, and the drives catch up when they return", async () => {
   const bed = await PoolBed.mounted();
   bed.populate();

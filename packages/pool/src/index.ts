@@ -15,4 +15,5 @@ export type { PoolNoticeCalls } from "./notices/pool-book.ts";
 export { fromSystem } from "./refusal.ts";
 export type { PoolStatus } from "./status.ts";
 export { labelFormat } from "./drives/label.ts";
+export { redoFormat } from "./parity/redo-format.ts";
 export { contentFormat } from "./catalog/content-file.ts";

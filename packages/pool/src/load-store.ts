@@ -21,6 +21,7 @@ import { PoolDisks } from "./drives/pool-disks.ts";
 import { Space } from "./drives/space.ts";
 import { Buffers } from "./parity/buffers.ts";
 import { Recovery } from "./parity/recovery.ts";
+import { RedoLog } from "./parity/redo-log.ts";
 import { refusal } from "./refusal.ts";
 import type { Store } from "./store.ts";
 
@@ -140,5 +141,6 @@ export async function loadStore(config: Config, clock: Clock, logger: Logger): P
   const content = new ContentFiles({ catalog, logger, drives }, files);
   const [mirror, recovery] = [new Mirror(catalog.tree, drives), new Recovery(catalog, drives, logger)];
   const disks = new PoolDisks({ config, drives, clock, logger });
-  return { config, clock, logger, catalog, content, drives, disks, mirror, space, recovery, buffers: new Buffers() };
+  const redo = new RedoLog({ catalog, config, drives, space });
+  return { config, clock, logger, catalog, content, drives, disks, mirror, space, recovery, redo, buffers: new Buffers() };
 }

@@ -11,6 +11,7 @@ import { hasOwnDisk, labelPathOf, lockLabel } from "./drives/drive.ts";
 import { encodeStamp, sectorBytes } from "./drives/label.ts";
 import { allocateReserves, attach, join, mustBeUsable } from "./drives/members.ts";
 import { FileData } from "./files/file-data.ts";
+import { redoChanges } from "./files/redo.ts";
 import { isLiveraidContent } from "./jobs/liveraid.ts";
 import { configuredDrives, loadStore } from "./load-store.ts";
 import { Commits } from "./parity/commits.ts";
@@ -43,10 +44,13 @@ async function recover(store: Store): Promise<void> {
   const { catalog, drives, content, logger } = store;
   const hasCrashed = catalog.header.isInUse;
   if (hasCrashed) {
-    logger.warn("the pool was not stopped cleanly, and returns to its last commit");
+    logger.warn("the pool was not stopped cleanly, and goes on from its last commit");
     catalog.nextBody += numbersInFlightMax;
     catalog.nextInode += numbersInFlightMax;
   }
+  const { redo } = catalog.header;
+  if (redo !== undefined && drives.all.some(({ record }) => (record.startSeq ?? 0) > redo.startSeq)) delete catalog.header.redo;
+  else if (redo !== undefined) redo.startSeq = catalog.seq + 2;
   for (const { record, isOnline, problem } of drives.all) {
     record.leftSeq ??= catalog.seq;
     if (isOnline) record.startSeq = catalog.seq + 2;
@@ -124,14 +128,15 @@ export async function openPool(config: Config, clock: Clock, logger: Logger, isF
     await noteDisks(store);
     await allocateReserves(store);
     const commits = new Commits(store, isForced);
-    await commits.commit();
-    return {
+    const pool: Pool = {
       ...store,
       commits,
       files: new FileData(store, commits),
       writeThrough: new WriteThrough(store, commits),
       onImported: () => undefined,
     };
+    await redoChanges(pool, isForced);
+    return pool;
   } catch (reason) {
     for (const drive of store.drives.all) drive.unlock();
     throw reason;
@@ -150,6 +155,7 @@ export async function closePool(pool: Pool): Promise<void> {
     pool.catalog.header.isInUse = false;
     await pool.commits.commit();
     await stamp(pool);
+    await pool.redo.removeFiles();
   } finally {
     for (const drive of pool.drives.all) drive.unlock();
   }

@@ -182,7 +182,7 @@ async function interruption(store: Store): Promise<string> {
           store,
           intents.map(({ body }) => body),
         )}`;
-  return `the pool was not stopped cleanly. The next mount returns to the last commit, which has all synced data.${files}`;
+  return `the pool was not stopped cleanly. The next mount recovers it.${files}`;
 }
 
 export interface PoolProblem {
@@ -243,6 +243,8 @@ export async function poolProblems(store: Store, running: Pick<Running, "commits
       "the pool is read-only until drives return",
       "Only if they are lost for good, give up their files: cfs pool mount --force",
     );
+  const { obstacle } = store.redo;
+  if (obstacle !== null) add("pool-read-only", "redo", obstacle.text, String(obstacle.details["next"]));
   const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
   if (unimported.length > 0 && running?.job?.label !== "import")
     add(

@@ -9,6 +9,7 @@ import type { PoolDisks } from "./drives/pool-disks.ts";
 import type { Space } from "./drives/space.ts";
 import type { Buffers } from "./parity/buffers.ts";
 import type { Recovery } from "./parity/recovery.ts";
+import type { RedoLog } from "./parity/redo-log.ts";
 
 export interface Store {
   readonly config: Config;
@@ -22,4 +23,5 @@ export interface Store {
   readonly space: Space;
   readonly buffers: Buffers;
   readonly recovery: Recovery;
+  readonly redo: RedoLog;
 }

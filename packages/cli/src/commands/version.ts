@@ -42,6 +42,7 @@ async function ownFormats(): Promise<Record<string, number>> {
     volumeManifest: volumes.manifestFormat,
     poolContent: pool.contentFormat,
     poolLabel: pool.labelFormat,
+    poolRedoLog: pool.redoFormat,
     nfsPack: nfs.nfsPackFormat,
     nfsLog: nfs.nfsLogFormat,
     nfsOffer: nfs.nfsOfferFormat,

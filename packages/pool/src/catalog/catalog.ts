@@ -46,6 +46,16 @@ export interface ScrubRecord {
   readonly pass?: { readonly beganMs: number; readonly stripe: number };
 }
 
+/** Which records of the redo log lie behind this commit (parity/redo-log.ts). */
+export interface RedoState {
+  /** Random. Each record has it. */
+  readonly id: string;
+  /** Of the last record that the commit covers. */
+  position: number;
+  /** If a drive has a later start, a release without this log has changed the pool since. */
+  startSeq: number;
+}
+
 export interface Header {
   readonly blockBytes: number;
   /** True from a start until a clean stop. */
@@ -55,6 +65,7 @@ export interface Header {
   scrubbedSec: number | null;
   /** Absent until this release has opened the pool. */
   scrub?: ScrubRecord;
+  redo?: RedoState;
 }
 
 export class Catalog {

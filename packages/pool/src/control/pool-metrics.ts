@@ -15,7 +15,7 @@ export async function servePoolMetrics(
   mountpoint: string,
   address: Address,
 ): Promise<FrontEndMetrics> {
-  const { catalog, commits, drives, logger } = pool;
+  const { catalog, commits, drives, logger, redo } = pool;
   const metrics = await FrontEndMetrics.listen({ kind: "pool", name: mountpoint }, address, logger);
   const { set } = metrics;
   const byDrive = (name: string, help: string, read: (drive: Drive) => number): void =>
@@ -23,7 +23,7 @@ export async function servePoolMetrics(
   byDrive("cfs_pool_drive_up", "1 if the drive is there", ({ isOnline }) => Number(isOnline));
   byDrive("cfs_pool_drive_size_bytes", "Size of the drive's file system", ({ totalBytes }) => totalBytes);
   byDrive("cfs_pool_drive_free_bytes", "Free space of the drive's file system", ({ freeBytes }) => freeBytes);
-  set.gauge("cfs_pool_writable", "1 if the pool accepts changes", () => Number(commits.failure === null && !commits.isReadOnly));
+  set.gauge("cfs_pool_writable", "1 if the pool accepts changes", () => Number(!commits.isReadOnly && redo.obstacle === null));
   set.gauge("cfs_pool_damaged_files", "Files that are damaged on their drives", () => catalog.damaged.size);
   set.gauge("cfs_pool_lag_bytes", "Changes that only the memory has", () => commits.lag.bytes);
   set.gauge("cfs_pool_lag_seconds", "The age of the oldest such change", () => commits.lag.ms / 1000);

@@ -82,7 +82,9 @@ export class Bodies {
 
   /** Copies a locked item to the drive with the most space. `onBytes` may throw to stop it. */
   async move(item: Item, extraBytes: number, onBytes: (bytes: number) => void = () => undefined): Promise<void> {
-    const { space, buffers, config } = this.#store;
+    const { space, buffers, config, redo } = this.#store;
+    // The log finds written bytes only in the body that has got them.
+    redo.appendWrites();
     const old = item.body as Body;
     const drive = await this.whenSettled(() => space.choose(old.usedBytes + extraBytes, null));
     if (drive === undefined) throw noSpace();

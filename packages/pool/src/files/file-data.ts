@@ -4,6 +4,7 @@
  * A change goes to memory, and mostly without a wait. It waits for old bytes, for space in the next
  * commit, or while its file moves away from a drive that is full or missing.
  */
+import { capabilityName, type Moment } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Awaitable } from "@cfs/vfs";
 import { quickError } from "@cfs/vfs/rules";
@@ -11,6 +12,7 @@ import type { Body } from "../catalog/body.ts";
 import { wholePages } from "../catalog/stripe-format.ts";
 import type { Item } from "../catalog/tree.ts";
 import type { Commits } from "../parity/commits.ts";
+import type { Allocation, RedoRecord } from "../parity/redo-format.ts";
 import { mustSucceed } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import { BlockReader } from "./block-reader.ts";
@@ -34,6 +36,19 @@ export class FileData {
     this.reader = new BlockReader(store, commits);
     this.writer = new BlockWriter(store, commits, this.reader);
     this.bodies = new Bodies(store, commits, this.reader, this.writer);
+  }
+
+  /** Before a change of content, which also ends the privileges of a program. */
+  touch(item: Item, { sec, nsec }: Moment, mode: number): void {
+    this.#commits.mustAcceptChanges();
+    const { inode } = item;
+    inode.mtimeSec = inode.ctimeSec = sec;
+    inode.mtimeNsec = inode.ctimeNsec = nsec;
+    inode.mode = mode;
+    if (item.xattrs?.delete(capabilityName) === true) inode.xattrNames = inode.xattrNames.filter((name) => name !== capabilityName);
+    this.#store.catalog.tree.changed.add(item);
+    this.#store.redo.noteWrite(item);
+    this.#commits.changed(0);
   }
 
   /** `data` is borrowed until the call returns. */
@@ -65,7 +80,7 @@ export class FileData {
    */
   truncate(item: Item, sizeBytes: number, keepsBody: boolean): Promise<void> {
     this.#store.space.mustFit(sizeBytes);
-    return this.bodies.locked(item, async () => {
+    return this.#logged(item, { type: "truncate", ino: item.inode.ino, sizeBytes }, async () => {
       const { drives, space } = this.#store;
       const old = item.body as Body;
       if (sizeBytes === 0 && (!drives.have(old) || (old.stripes.count + old.reservedBytes > 0 && !keepsBody))) {
@@ -80,9 +95,10 @@ export class FileData {
     });
   }
 
-  allocate(item: Item, action: "reserve" | "punch" | "zero", beginBytes: number, endBytes: number, keepsSize: boolean): Promise<void> {
+  allocate(item: Item, allocation: Allocation): Promise<void> {
+    const { action, beginBytes, endBytes, keepsSize } = allocation;
     if (action !== "punch") this.#store.space.mustFit(endBytes);
-    return this.bodies.locked(item, async () => {
+    return this.#logged(item, { ...allocation, type: "allocate", ino: item.inode.ino }, async () => {
       await this.#makeSpace(item, 0);
       if (action !== "reserve") await this.#clear(item, beginBytes, endBytes, false);
       if (action !== "punch") await this.#reserve(item, beginBytes, endBytes);
@@ -106,6 +122,21 @@ export class FileData {
       for (const next of body.blocksIn(block + 1, Number.POSITIVE_INFINITY, 1)) return next * blockBytes;
     }
     throw quickError("NO_DEVICE", `nothing follows offset ${offsetBytes}`);
+  }
+
+  #logged(item: Item, record: RedoRecord, change: () => Promise<void>): Promise<void> {
+    const { redo } = this.#store;
+    return this.bodies.locked(item, async () => {
+      redo.appendWrites();
+      try {
+        await change();
+      } catch (reason) {
+        // A part of it may be done.
+        redo.skip();
+        throw reason;
+      }
+      if (item.inode.nlink > 0) redo.append(record);
+    });
   }
 
   #fits(body: Body, growthBytes: number): boolean {
@@ -137,6 +168,7 @@ export class FileData {
   #write(item: Item, offsetBytes: number, data: Uint8Array, loaded: Loaded): void {
     this.#commits.mustBeWritable();
     this.writer.write(item.body as Body, offsetBytes, data, loaded);
+    this.#store.redo.noteWrite(item, offsetBytes, offsetBytes + data.length);
     this.#setSize(item, Math.max(item.inode.sizeBytes, offsetBytes + data.length));
   }
 

@@ -1,8 +1,9 @@
 /**
- * Changes of names and attributes. The namespace judges and applies them, and the mirror follows.
+ * Changes of names and attributes. The namespace judges and applies them. The redo log and the
+ * mirror follow.
  */
-import { type ClientId, type InodeNumber, isInside, type Name, rootInode } from "@cfs/core";
-import { applyCommand, type Command } from "@cfs/namespace";
+import { assert, type ClientId, type InodeNumber, isInside, type Name, rootInode } from "@cfs/core";
+import { applyCommand, type Command, type Link as LinkCommand, type MakeNode, type Rename, type Unlink } from "@cfs/namespace";
 import type { Awaitable, Caller, NewNode } from "@cfs/vfs";
 import { quickError, quickErrorOf } from "@cfs/vfs/rules";
 import { type Body, ownDirectory } from "../catalog/body.ts";
@@ -32,27 +33,41 @@ export class Names {
     this.#tree = store.catalog.tree;
   }
 
+  /** Each command but `makeNode`. */
   apply(command: Command): void {
-    this.#commits.mustBeWritable();
-    const { errno } = applyCommand(this.#tree, command, context);
-    if (errno !== 0) throw quickErrorOf(errno, command.type);
-    this.#commits.changed(changeBytes);
+    const { mirror } = this.#store;
+    if (command.type === "link") return this.#link(command);
+    if (command.type === "unlink") return this.#unlink(command);
+    if (command.type === "rename") return this.#rename(command);
+    assert(command.type === "setAttributes" || command.type === "setXattr" || command.type === "setFlags", "a pool knows the command");
+    const item = this.#tree.item(command.ino);
+    this.#run(command, item.inode.nlink > 0);
+    if (command.type === "setAttributes" && item.body === null) mirror.attributes(item);
+    if (command.type !== "setXattr") return;
+    mirror.xattr(item, command.name);
+    this.#commits.changed(command.value?.length ?? 0);
   }
 
   /** `then` runs in the same step. Without a name it is an O_TMPFILE. */
   make<T>(parent: InodeNumber, name: Name | null, node: NewNode, caller: Caller, then: (item: Item) => T): Awaitable<T> {
-    const { space, catalog, clock, mirror } = this.#store;
-    this.#commits.mustBeWritable();
+    const { catalog, clock } = this.#store;
+    const { kind, mode, umask, rdev, target } = node;
+    const ino = catalog.newInodeNumber();
+    return this.makeNode({ type: "makeNode", parent, name, ino, kind, mode, umask, rdev, target, caller, time: clock.wallTime() }, then);
+  }
+
+  makeNode<T>(command: MakeNode, then: (item: Item) => T): Awaitable<T> {
+    const { space, mirror } = this.#store;
+    const { parent, name, kind } = command;
+    this.#commits.mustAcceptChanges();
     if (name !== null) this.#mustBeFree({ parent, name });
     const directory = this.#tree.item(parent);
     const choose = (): Drive | undefined =>
-      node.kind === "directory" ? space.choose(0, null) && space.chooseForDirectory(directory) : space.choose(0, directory);
+      kind === "directory" ? space.choose(0, null) && space.chooseForDirectory(directory) : space.choose(0, directory);
     const makeOn = (drive: Drive | undefined): T => {
       if (drive === undefined) throw noSpace();
-      const ino = catalog.newInodeNumber();
-      const { kind, mode, umask, rdev, target } = node;
-      this.apply({ type: "makeNode", parent, name, ino, kind, mode, umask, rdev, target, caller, time: clock.wallTime() });
-      const item = this.#tree.item(ino);
+      this.#run(command, name !== null);
+      const item = this.#tree.item(command.ino);
       if (kind === "directory") mirror.spread(item, drive);
       else this.#bodies.renew(item, drive);
       return then(item);
@@ -62,28 +77,54 @@ export class Names {
     return this.#commits.whenNotFull().then(async () => makeOn(await this.#bodies.whenSettled(choose)));
   }
 
-  link(item: Item, link: Link, caller: Caller): void {
-    this.#mustBeFree(link);
-    this.apply({ type: "link", ino: item.inode.ino, ...link, caller, time: this.#store.clock.wallTime() });
-    this.#store.mirror.link(item.body as Body, link);
-  }
-
   unlink(link: Link, directory: boolean, caller: Caller): void {
-    const item = this.#at(link) as Item;
-    this.apply({ type: "unlink", parent: link.parent, name: link.name, directory, caller, time: this.#store.clock.wallTime() });
-    this.#store.mirror.remove(item, this.#tree.pathOf(link));
-    this.#bodies.release(item, 0);
+    this.#unlink({ type: "unlink", ...link, directory, caller, time: this.#store.clock.wallTime() });
   }
 
   rename(from: Link, to: Link, flags: number, caller: Caller): void {
-    const { mirror, catalog, clock, drives, space } = this.#store;
+    const { catalog, clock } = this.#store;
+    const whiteout = (flags & renameWhiteout) === 0 ? 0 : catalog.newInodeNumber();
+    this.#rename({ type: "rename", ...from, newParent: to.parent, newName: to.name, flags, whiteout, caller, time: clock.wallTime() });
+  }
+
+  /** A file without a name does not outlive the process, so its changes need no record. */
+  #run(command: Command, isNamed = true): void {
+    const { redo } = this.#store;
+    this.#commits.mustAcceptChanges();
+    redo.appendWrites();
+    const { errno } = applyCommand(this.#tree, command, context);
+    if (errno !== 0) throw quickErrorOf(errno, command.type);
+    if (isNamed) redo.append({ type: "command", command });
+    this.#commits.changed(changeBytes);
+  }
+
+  #link(command: LinkCommand): void {
+    const [item, link] = [this.#tree.item(command.ino), { parent: command.parent, name: command.name }];
+    const isNamed = item.inode.nlink > 0;
+    this.#mustBeFree(link);
+    this.#run(command, isNamed);
+    if (!isNamed) this.#store.redo.skip();
+    this.#store.mirror.link(item.body as Body, link);
+  }
+
+  #unlink(command: Unlink): void {
+    const item = this.#at(command) as Item;
+    this.#run(command);
+    this.#store.mirror.remove(item, this.#tree.pathOf(command));
+    this.#bodies.release(item, 0);
+  }
+
+  #rename(command: Rename): void {
+    const { mirror, drives, space } = this.#store;
+    const { flags, whiteout } = command;
+    const from = { parent: command.parent, name: command.name };
+    const to = { parent: command.newParent, name: command.newName };
     this.#mustBeFree(to);
     const [moved, target] = [this.#at(from), this.#at(to)];
     const [fromPath, toPath] = [this.#tree.pathOf(from), this.#tree.pathOf(to)];
     if (moved?.body === null) this.#mustHoldNothing(fromPath);
     if (target?.body === null) this.#mustHoldNothing(toPath);
-    const whiteout = (flags & renameWhiteout) === 0 ? 0 : catalog.newInodeNumber();
-    this.apply({ type: "rename", ...from, newParent: to.parent, newName: to.name, flags, whiteout, caller, time: clock.wallTime() });
+    this.#run(command);
     if (moved === undefined || moved === target) return;
     if (target !== undefined && (flags & renameExchange) !== 0) {
       const parked = mirror.park(target, toPath);

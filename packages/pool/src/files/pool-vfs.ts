@@ -1,7 +1,7 @@
 /** A pool as a `Vfs`. This file has the calls on open files, and tree-calls.ts has the others. */
 import { constants } from "node:fs";
 import { ChurnMap, type InodeNumber, type Name } from "@cfs/core";
-import { capabilityName, isAppendOnly, modeWithoutSetId } from "@cfs/namespace";
+import { isAppendOnly, modeWithoutSetId } from "@cfs/namespace";
 import type {
   AttributeChange,
   Awaitable,
@@ -77,23 +77,24 @@ export class PoolVfs extends TreeCalls implements Vfs {
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
     const item = this.tree.item(ino);
-    this.pool.commits.mustBeWritable();
+    this.pool.commits.mustAcceptChanges();
     this.#seals.judgeChange(item.inode, change);
     const { sizeBytes, ...rest } = change;
     const apply = (): Entry => {
       const judged = withSetIdJudged(item.inode, sizeBytes === undefined ? rest : { mtime: "now", ...rest }, caller);
       this.names.apply(setAttributesOf(ino, judged, caller, this.pool.clock.wallTime()));
-      if (item.body === null) this.pool.mirror.attributes(item);
       return this.getAttributes(ino);
     };
     if (sizeBytes === undefined) return this.admitted(apply);
-    return this.pool.files.truncate(item, sizeBytes, this.passthrough.isActive(item)).then(() => this.#whenVisible(item, apply()));
+    return this.kept(
+      this.pool.files.truncate(item, sizeBytes, this.passthrough.isActive(item)).then(() => this.#whenVisible(item, apply())),
+    );
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
     const item = this.tree.item(ino);
     this.#seals.judgeOpen(item.inode, flags);
-    if ((flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0) this.pool.commits.mustBeWritable();
+    if ((flags & (O_WRONLY | O_RDWR | O_TRUNC)) !== 0) this.pool.commits.mustAcceptChanges();
     else if (this.passthrough.isWanted(item))
       return this.passthrough.register(item).then((offer) => this.#open(item, ino, flags, caller, offer));
     const file = this.#open(item, ino, flags, caller, null);
@@ -149,7 +150,12 @@ export class PoolVfs extends TreeCalls implements Vfs {
     if (action === undefined) throw quickError("NOT_SUPPORTED", `fallocate with mode ${mode}`);
     this.#seals.judgeAllocate(item.inode, action);
     this.#touch(item, caller.uid === 0 ? null : caller);
-    await this.pool.files.allocate(item, action, offsetBytes, offsetBytes + lengthBytes, (mode & 1) !== 0);
+    await this.pool.files.allocate(item, {
+      action,
+      beginBytes: offsetBytes,
+      endBytes: offsetBytes + lengthBytes,
+      keepsSize: (mode & 1) !== 0,
+    });
     await this.#whenVisible(item, null);
   }
 
@@ -189,12 +195,15 @@ export class PoolVfs extends TreeCalls implements Vfs {
     const file = this.#files.get(handle);
     const { failure } = this.pool.commits;
     const unlocked = this.#locks.flush(file, lockOwner);
-    return failure !== null && canWrite(file) ? Promise.reject(failure) : unlocked;
+    if (!canWrite(file)) return unlocked;
+    return failure === null ? this.kept(unlocked) : Promise.reject(failure);
   }
 
   release(handle: number): Awaitable<void> {
     const file = this.#files.close(handle);
     if (file === null) return;
+    // A map can write after the last close.
+    if (canWrite(file)) this.pool.redo.appendWrites();
     const writers = this.#writers.get(file.item)?.filter((other) => other !== file) ?? [];
     if (writers.length === 0) this.#writers.delete(file.item);
     else this.#writers.set(file.item, writers);
@@ -283,15 +292,8 @@ export class PoolVfs extends TreeCalls implements Vfs {
 
   /** Before a change of content. `unprivileged` is a writer who clears the set-id bits. */
   #touch(item: Item, unprivileged: Caller | null): void {
-    this.pool.commits.mustBeWritable();
     const { inode } = item;
-    const { sec, nsec } = this.pool.clock.wallTime();
-    inode.mtimeSec = inode.ctimeSec = sec;
-    inode.mtimeNsec = inode.ctimeNsec = nsec;
-    if (item.xattrs?.delete(capabilityName) === true) inode.xattrNames = inode.xattrNames.filter((name) => name !== capabilityName);
-    if (unprivileged !== null) inode.mode = modeWithoutSetId(inode, unprivileged);
-    this.tree.changed.add(item);
-    this.pool.commits.changed(0);
+    this.pool.files.touch(item, this.pool.clock.wallTime(), unprivileged === null ? inode.mode : modeWithoutSetId(inode, unprivileged));
   }
 
   /** As `#whenVisible`, for a write. Returns its length. */

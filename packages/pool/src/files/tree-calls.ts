@@ -84,8 +84,8 @@ export class TreeCalls {
     if (!mayAccess(this.tree, this.tree.item(ino).inode, caller, mask)) throw quickError("ACCESS_DENIED", `inode ${ino}`);
   }
 
-  setFlags(ino: InodeNumber, flags: number, caller: Caller): void {
-    this.names.apply({ type: "setFlags", ino, flags, caller, time: this.pool.clock.wallTime() });
+  setFlags(ino: InodeNumber, flags: number, caller: Caller): Promise<void> {
+    return this.kept(this.names.apply({ type: "setFlags", ino, flags, caller, time: this.pool.clock.wallTime() }));
   }
 
   readSymlink(ino: InodeNumber): Uint8Array {
@@ -96,12 +96,12 @@ export class TreeCalls {
   }
 
   makeNode(parent: InodeNumber, name: Name, node: NewNode, caller: Caller): Awaitable<Entry> {
-    return this.names.make(parent, name, node, caller, (item) => this.counted(item));
+    return this.kept(this.names.make(parent, name, node, caller, (item) => this.counted(item)));
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
     return this.#whenSpace(() => {
-      this.names.link(this.tree.item(ino), { parent, name }, caller);
+      this.names.apply({ type: "link", ino, parent, name, caller, time: this.pool.clock.wallTime() });
       return this.counted(this.tree.item(ino));
     });
   }
@@ -168,11 +168,8 @@ export class TreeCalls {
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array | null, flags: number, killSetGid: boolean, caller: Caller): Awaitable<void> {
-    const change = (): void => {
+    const change = (): void =>
       this.names.apply({ type: "setXattr", ino, name, value, flags, killSetGid, caller, time: this.pool.clock.wallTime() });
-      this.pool.mirror.xattr(this.tree.item(ino), name);
-      this.pool.commits.changed(value?.length ?? 0);
-    };
     const isGrowing = value !== null && value.length > (this.tree.xattr(ino, name)?.length ?? -1);
     return isGrowing ? this.#whenSpace(change) : this.admitted(change);
   }
@@ -185,14 +182,21 @@ export class TreeCalls {
     return this.setXattr(ino, name, null, 0, false, caller);
   }
 
-  protected admitted<T>(change: () => T): Awaitable<T> {
-    return this.pool.commits.isFull ? this.pool.commits.whenNotFull().then(change) : change();
+  protected admitted<T>(change: () => T): Promise<T> {
+    return this.kept(this.pool.commits.isFull ? this.pool.commits.whenNotFull().then(change) : change());
+  }
+
+  /** Confirms a change only when it would outlive this process. */
+  protected async kept<T>(change: Awaitable<T>): Promise<T> {
+    const result = await change;
+    await this.pool.commits.whenKept();
+    return result;
   }
 
   /** For a change that makes the content files larger. It needs space as a new directory does. */
   #whenSpace<T>(change: () => T): Awaitable<T> {
     const { commits, files, space } = this.pool;
-    commits.mustBeWritable();
+    commits.mustAcceptChanges();
     const find = (): unknown => space.choose(0, null);
     if (find() !== undefined) return this.admitted(change);
     return files.bodies.whenSettled(find).then((drive) => (drive === undefined ? Promise.reject(noSpace()) : this.admitted(change)));

@@ -262,6 +262,7 @@ class Import {
     if (item.body === null) [item.inode.parent, item.inode.nlink, parent.inode.nlink] = [link.parent, 2, parent.inode.nlink + 1];
     if (item.body === null) this.#pool.onImported(link.parent);
     this.#pool.commits.changed(1024);
+    this.#pool.redo.skip();
     if (name === link.name) return false;
     names.rename(root, tree.pathOf(link), tree.pathOf({ ...link, name }));
     this.#job.report(shownPath(`/${tree.pathOf(link)}`), record.name, `the name was taken, so it is called ${shownPath(name)} now`, true);
@@ -285,7 +286,7 @@ async function reportLiveraid({ root, path }: Drive, { foreign }: NameCheck, job
 
 /** `liveraid` is the path of a content file of liveraid. */
 export async function importFiles(pool: Pool, job: Job, liveraid: string | null = null): Promise<void> {
-  pool.commits.mustBeWritable();
+  pool.commits.mustAcceptChanges();
   const content = liveraid === null ? null : await readLiveraidContent(liveraid);
   // The parity of an interrupted import must go before these files can change.
   while (pool.commits.isDeleting && pool.catalog.dead.values().some((body) => !body.ownsNames && body.stripes.count > 0)) {

@@ -123,6 +123,7 @@ async function correctOwners(pool: Pool, { path, directories, unclear }: Liverai
     pool.catalog.tree.changeInode(item.inode);
     pool.mirror.attributes(item);
     pool.commits.changed(1024);
+    pool.redo.skip();
     pool.onImported(item.inode.ino);
     job.report(shownPath(`/${name}`), null, `it has the owner ${uid}:${gid} again, as in liveraid`, true);
   }

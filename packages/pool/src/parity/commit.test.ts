@@ -26,6 +26,8 @@ async function open(directory: string): Promise<Pool> {
   writeFileSync(`${directory}/conf`, `${data}parity p1\n2-parity p2\ncontent d1/content\nblocksize 8\nplacement roundrobin`);
   const pool = await openPool(readConfig(`${directory}/conf`), systemClock(), silentLogger, false);
   pool.commits.stop();
+  // A power cut can take the whole redo log, so a commit must be safe without it.
+  pool.redo.append = () => undefined;
   return pool;
 }
 
@@ -63,7 +65,7 @@ async function change(pool: Pool): Promise<string> {
   // The intent log gets only the second page of one block, and only the first page of the other.
   await pool.files.write(at("d"), 5000, randomBytes(10));
   await pool.files.write(at("h"), blockBytes + 10, randomBytes(10));
-  await pool.files.allocate(at("e"), "punch", 0, 9000, true);
+  await pool.files.allocate(at("e"), { action: "punch", beginBytes: 0, endBytes: 9000, keepsSize: true });
   await pool.files.truncate(at("f"), 0, false);
   unlink(pool, "g");
   await make(pool, "new", 9000);

@@ -86,6 +86,7 @@ export class Commit {
     if (writers.length + this.#work.dead.length + this.#work.moves.length > 0 || this.hasFailures) this.#mustBeRecoverable(parity);
     this.#apply(parity);
     await this.#save(catalog.seq + 1);
+    this.#releaseBlocks();
     const touched = await this.#updateDrives();
     if (plan.drafts.size > 0) await space.allocateSpareSlots();
     await space.measure(drives.online.filter((drive) => drive.contentBytes > 0 || touched.includes(drive)));
@@ -136,12 +137,18 @@ export class Commit {
     for (const { bytes } of this.#work.moves) buffers.give(bytes);
     for (const sizes of this.#sizes.values()) {
       for (const [body, sizeBytes] of sizes) {
-        for (const { bytes } of body.frozen?.values() ?? []) buffers.give(bytes);
-        body.frozen = null;
         body.isNew = false;
         body.storedBytes = sizeBytes;
         catalog.setAbsent(body, !drives.have(body));
       }
+    }
+  }
+
+  /** The redo log can need them until the commit is saved. */
+  #releaseBlocks(): void {
+    for (const body of this.#work.written) {
+      for (const { bytes } of body.frozen?.values() ?? []) this.#store.buffers.give(bytes);
+      body.frozen = null;
     }
   }
 

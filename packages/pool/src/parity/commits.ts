@@ -122,6 +122,12 @@ export class Commits {
     throw this.failure ?? refusal("READ_ONLY", "more drives are missing than the parity covers", next);
   }
 
+  /** For changes of the tree. Those of a crashed process must come first. */
+  mustAcceptChanges(): void {
+    this.mustBeWritable();
+    if (this.#store.redo.obstacle !== null) throw this.#store.redo.obstacle;
+  }
+
   /** `count` requests of programs were waiting at the same time. */
   sawRequests(count: number): void {
     this.requestCount += count;
@@ -196,7 +202,13 @@ export class Commits {
     return (this.#next ??= this.#serial.run(() => this.#run()));
   }
 
-  /** The same for a caller that does not wait. `failure` and the log have the result. */
+  /** Resolves when all changes so far would outlive this process. */
+  async whenKept(): Promise<void> {
+    await this.#store.redo.flush();
+    if (this.#store.redo.hasGap) await this.commit();
+  }
+
+  /** A commit for a caller that does not wait. `failure` and the log have the result. */
   start(): void {
     if (this.#next === null && !this.#isClosed) this.commit().catch(() => undefined);
   }
@@ -220,8 +232,10 @@ export class Commits {
       this.#hasRepacked = moves.length > 0;
       this.#next = null;
       if (this.failure !== null) throw this.failure;
+      const onSaved = this.#store.redo.freeze();
       const commit = this.#freeze(moves);
       await commit?.run();
+      onSaved();
       if (commit?.hasFailures === true) this.needsHealing = true;
       this.lagMsMax = Math.max(this.lagMsMax, this.lag.ms);
       this.#running = noLoad();
