@@ -30,7 +30,7 @@ test.skipIf(whySkipped("cfs sync") !== null)(
     const expectRound = async (result: object) => {
       expect(await sync("tree", `${mount}/copy`, "--delete", "--check")).toMatchObject(result);
       expect(await sync(`${mount}/copy`, "s3://bucket/p", "--delete", ...endpoint)).toMatchObject(result);
-      expect(await sync("s3://bucket/p", "back", "--delete", ...endpoint)).toMatchObject(result);
+      expect(await sync("s3://bucket/p", "back", "--delete", "--trust-bucket", ...endpoint)).toMatchObject(result);
       for (const copy of [`${mount}/copy`, "back"]) expect(await sh(`rsync -aHAXcin --modify-window=-1 --delete tree/ '${copy}'`)).toBe("");
     };
     await sh(makeTree);

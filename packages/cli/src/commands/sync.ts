@@ -31,6 +31,7 @@ interface SyncFlags {
   readonly bwlimit?: number;
   readonly parallel?: number;
   readonly s3Endpoint?: string;
+  readonly trustBucket?: true;
 }
 
 /** A mount takes 16 calls of one user at once. */
@@ -99,7 +100,9 @@ async function rulesOf(filters: readonly Filter[], tops: readonly string[], ui: 
 async function syncWithProgress(source: string, target: string, flags: SyncFlags, ui: Ui): Promise<SyncResult> {
   const { bucketSide, LocalSide, measure, paceOf, parseExclusions, sync } = await import("@cfs/sync");
   const isExcluded = parseExclusions(await rulesOf(flags.filters, [source, target], ui));
-  const bucket = (url: string): Promise<Side> => bucketSide({ url, endpoint: flags.s3Endpoint });
+  // Privileges take effect only in a file system.
+  const isTrusted = flags.trustBucket ?? isBucket(target);
+  const bucket = (url: string): Promise<Side> => bucketSide({ url, endpoint: flags.s3Endpoint, isTrusted });
   using from = isBucket(source) ? await bucket(source) : new LocalSide(source);
   using to = isBucket(target) ? await bucket(target) : await targetSide(target, ui);
   using bar = new Progress(ui, { label: "sync", unit: "bytes", total: null });
@@ -183,6 +186,7 @@ export function syncCommand(ui: Ui, ended: Ended): Command {
     .option("-v, --verbose", "list each change")
     .option("--parallel <count>", `files and directories at once: 1 to 64 (default: ${parallelDefault})`, flag(countBetween(1, 64)))
     .option("--s3-endpoint <url>", "another store than AWS, such as https://s3.example.org", flag(parseEndpoint))
+    .option("--trust-bucket", "also take set-id programs, capabilities and devices from a bucket")
     .action((source: string, target: string, flags: Omit<SyncFlags, "filters">) =>
       runSync(source, target, { ...flags, filters }, ui, ended),
     );

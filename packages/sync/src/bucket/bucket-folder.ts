@@ -12,7 +12,7 @@ import type { S3Store } from "@cfs/object-store";
 import { byteStringOf, isDirectory, isFile, isSymlink, looksSame, textOf } from "../folder.ts";
 import type { Content, Difference, Entry, Folder, Piece } from "../folder.ts";
 import { blocksOf, changedMeanwhile, pieceBytes } from "../pieces.ts";
-import { decodeMetadata, encodeMetadata, metadataKey, metadataLengthMax } from "./object-metadata.ts";
+import { decodeMetadata, encodeMetadata, givesPrivileges, metadataKey, metadataLengthMax } from "./object-metadata.ts";
 import { putObject, upload } from "./uploads.ts";
 
 const keyBytesMax = 1024;
@@ -62,10 +62,12 @@ export class BucketFolder implements Folder {
   readonly #store: S3Store;
   /** Empty, or with a slash at its end. */
   readonly #prefix: string;
+  readonly #isTrusted: boolean;
   readonly #files: Set<string> = new Set();
   readonly #directories: Set<string> = new Set();
 
-  constructor(store: S3Store, prefix: string, path: string) {
+  constructor(store: S3Store, prefix: string, path: string, isTrusted: boolean) {
+    this.#isTrusted = isTrusted;
     this.path = path;
     this.#store = store;
     this.#prefix = prefix;
@@ -103,7 +105,7 @@ export class BucketFolder implements Folder {
   }
 
   async enter(name: string): Promise<Folder> {
-    return new BucketFolder(this.#store, this.#keyOf(name, true), `${this.path}${name}/`);
+    return new BucketFolder(this.#store, this.#keyOf(name, true), `${this.path}${name}/`, this.#isTrusted);
   }
 
   read(file: Entry, fromBytes: number): AsyncIterable<Piece> {
@@ -163,6 +165,12 @@ export class BucketFolder implements Folder {
     if (text === undefined) return object;
     const metadata = decodeMetadata(text);
     if (isDirectory(metadata) !== isOfDirectory) throw new CfsError("CORRUPT", `its metadata ${metadataKey} is of another kind of file`);
+    // Otherwise whoever can write to the bucket could become root on this machine.
+    if (!this.#isTrusted && givesPrivileges(metadata))
+      throw new CfsError(
+        "NOT_PERMITTED",
+        "it is a program with privileges, or a device; if you trust all who can write to the bucket, add --trust-bucket",
+      );
     // Inodes of several sources can have one number. Only equal objects are names of one file.
     const entry = { ...object, ...metadata, linkId: metadata.linkId && `${object.version} ${text}:${metadata.linkId}`, isBare: false };
     return isFile(entry) ? entry : { ...entry, sizeBytes: 0, target: isSymlink(entry) ? await this.#linkTarget(object) : "" };

@@ -5,8 +5,13 @@ import type { Folder, Side } from "../folder.ts";
 
 const urlBytesMax = 1000;
 
+export interface BucketOptions extends S3StoreOptions {
+  /** Its objects may describe set-id programs and devices. */
+  readonly isTrusted?: boolean;
+}
+
 /** Sends no request. */
-export async function bucketSide(options: S3StoreOptions): Promise<Side> {
+export async function bucketSide({ isTrusted = false, ...options }: BucketOptions): Promise<Side> {
   if (Buffer.byteLength(options.url) > urlBytesMax) throw new UsageError(`the URL of a bucket has at most ${urlBytesMax} bytes`);
   const [bucket = "", ...rest] = options.url.replace(/^s3:\/\//i, "").split("/");
   const names = rest.filter((name) => name !== "" && name !== ".");
@@ -17,7 +22,7 @@ export async function bucketSide(options: S3StoreOptions): Promise<Side> {
   const store = await S3Store.open({ ...options, url: `s3://${bucket}` });
   const urls = [bucket, ...names].map((_, index, all) => `s3://${all.slice(0, all.length - index).join("/")}`);
   const Prefix = names.map((name) => `${name}/`).join("");
-  const top = (): Folder => new BucketFolder(store, Prefix, "");
+  const top = (): Folder => new BucketFolder(store, Prefix, "", isTrusted);
   return {
     location: urls[0] ?? "",
     ancestry: () => Promise.resolve(urls),

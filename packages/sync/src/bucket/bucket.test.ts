@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { CfsError } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
@@ -8,6 +8,7 @@ import { afterAll, expect, test } from "vitest";
 import { LocalSide } from "../local/local-side.ts";
 import { sync } from "../sync.ts";
 import { bucketSide } from "./bucket-side.ts";
+import { encodeMetadata, metadataKey } from "./object-metadata.ts";
 import { partBytesMin } from "./uploads.ts";
 
 const server = await MotoServer.start();
@@ -39,6 +40,29 @@ test("objects of other programs arrive once, and keys that are no paths are repo
   expect(problems.map(({ code }) => code)).toEqual(["EXISTS", "INVALID"]);
   expect(readdirSync(`${base}/foreign`, { recursive: true })).toEqual(["d", "d/a +%ä"]);
   expect(await sync(bucket, new LocalSide(`${base}/foreign`), options)).toMatchObject({ copiedCount: 0, updatedCount: 0, checkedCount: 1 });
+});
+
+test("a bucket gives no privileges unless it is trusted", async () => {
+  const plain = { mode: 0o100755, uid: 0, gid: 0, rdev: 0, mtimeSec: 1, mtimeNsec: 0, linkId: "", xattrs: new Map<string, string>() };
+  const kinds = {
+    plain,
+    "set-uid": { ...plain, mode: 0o104755 },
+    "set-gid": { ...plain, mode: 0o102755 },
+    device: { ...plain, mode: 0o60666 },
+    capable: { ...plain, xattrs: new Map([["security.capability", "x"]]) },
+  };
+  for (const [name, metadata] of Object.entries(kinds)) {
+    const object = { Key: `privileges/${name}`, Body: "", Metadata: { [metadataKey]: encodeMetadata(metadata) } };
+    await store.request((client, Bucket) => client.putObject({ Bucket, ...object }));
+  }
+  const local = new LocalSide(`${base}/privileges`);
+  using bucket = await bucketSide({ ...access, url: "s3://bucket/privileges" });
+  const { problems } = await sync(bucket, local, options);
+  expect(problems.filter((problem) => JSON.stringify(problem).includes("--trust-bucket"))).toHaveLength(4);
+  expect(readdirSync(local.location)).toEqual(["plain"]);
+  using trusted = await bucketSide({ ...access, url: "s3://bucket/privileges", isTrusted: true });
+  await sync(trusted, local, { ...options, isExcluded: (path) => path === "device" });
+  expect(statSync(`${local.location}/set-uid`).mode).toBe(0o104755);
 });
 
 test("the next run completes an interrupted upload, with the bytes and the time of today", async () => {

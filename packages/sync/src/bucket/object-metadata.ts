@@ -20,6 +20,12 @@ const version = 1;
 const { S_IFREG, S_IFDIR, S_IFLNK, S_IFIFO, S_IFSOCK, S_IFCHR, S_IFBLK } = constants;
 const types: readonly number[] = [S_IFREG, S_IFDIR, S_IFLNK, S_IFIFO, S_IFSOCK, S_IFCHR, S_IFBLK];
 
+/** Whether such a file would give a user more rights. The set-gid bit of a directory does not. */
+export function givesPrivileges({ mode, xattrs }: Metadata): boolean {
+  const type = typeOf({ mode });
+  return type === S_IFCHR || type === S_IFBLK || (type === S_IFREG && ((mode & 0o6000) !== 0 || xattrs.has("security.capability")));
+}
+
 export function encodeMetadata({ mode, uid, gid, rdev, mtimeSec, mtimeNsec, linkId, xattrs }: Metadata): string {
   const writer = new ByteWriter().u8(version).varint(mode).varint(uid).varint(gid).varint(rdev).i64(mtimeSec).varint(mtimeNsec);
   writer.latin1(linkId).varint(xattrs.size);
