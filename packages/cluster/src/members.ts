@@ -37,7 +37,7 @@ export interface MembersOptions {
   /** HOST:PORT, where others reach this node. */
   readonly address: string;
   readonly seeds: Seeds;
-  /** The secrets of the cluster at the moment; the first one seals. Null without certificates. */
+  /** The secrets of the cluster at the moment; the first one seals. Null: it has none. */
   readonly keys: () => readonly string[] | null;
 }
 

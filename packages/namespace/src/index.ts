@@ -197,7 +197,7 @@ export type * from "./trust/tenant-records.ts";
 export { tenantsMax } from "./trust/tenant-records.ts";
 export { bequeathedTrust, decodeTrustBook } from "./trust/trust-format.ts";
 export type * from "./trust/trust-records.ts";
-export { auditLinesMax, enrolmentsMax } from "./trust/trust-records.ts";
+export { auditLinesMax, enrolmentsMax, rulesWithGossipKey } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
 export type { GroupMember } from "./format/group-format.ts";

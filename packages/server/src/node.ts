@@ -45,6 +45,7 @@ import { withPagedReplies } from "./lists/paged-replies.ts";
 import { Changers } from "./stores/changers.ts";
 import { managedCalls } from "./trust/managed-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
+import { gossipSecrets } from "./trust/gossip-secrets.ts";
 import { trustLogOf } from "./trust/trust-log.ts";
 import type { Upkeep } from "./upkeep.ts";
 
@@ -349,10 +350,8 @@ export class Node {
 
   /** Who belongs to the cluster, as this node knows it; changes go to the coordinator. */
   get trustLog(): TrustLog {
-    return trustLogOf(
-      this.#replicas,
-      this.#calls(() => undefined),
-    );
+    const calls = this.#calls(() => undefined);
+    return trustLogOf(this.#replicas, calls);
   }
 
   /** Gives the file system this tier, unless it has it already. Returns whether it is new. */
@@ -392,7 +391,7 @@ export class Node {
     const { clusterId, nodeId } = this.#parts.drives;
     return Members.open(
       { ...this.#parts, onMember, probe: directProbe({ ...this.#callsParts, replicas: this.#replicas, links: this.#links }) },
-      { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },
+      { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: gossipSecrets(this.#parts, this.trustLog) },
     );
   }
 

@@ -8,3 +8,4 @@ export { Shell } from "./shell.ts";
 export { firstDifference, treeRecords } from "./tree-records.ts";
 export { ReplayedTree } from "./replayed-tree.ts";
 export { aclBytes, aclText } from "./acl-text.ts";
+export { World } from "./world.ts";

@@ -103,6 +103,7 @@ export const trustBooks: Arbitrary<TrustBook> = fc.record({
     .array(fc.record({ ...settings, rules: ruleMaps }), { maxLength: 1 })
     .map((list) => new Map(list.map((one) => [one.name, one]))),
   principals: ruleMaps,
+  gossipKey: fc.oneof(fc.constant(""), hex(32)),
   namedKeys: fc.array(namedKeys, { maxLength: 1 }).map((list) => new Map(list.map((one) => [namedKeyPlace(one), one]))),
   tickets: fc.array(fc.tuple(hex(16), fc.oneof(tickets, identities)), { maxLength: 2 }).map((list) => new Map(list)),
   accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
@@ -126,6 +127,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
   fc.record({ kind: fc.constant("addKey" as const), key: accessKeys }),
   fc.record({ kind: fc.constant("setNamedKey" as const), key: namedKeys }),
+  fc.record({ kind: fc.constant("setGossipKey" as const), key: hex(32) }),
   fc.record({ kind: fc.constant("dropKey" as const), id: fc.string() }),
   fc.record({ kind: fc.constant("setSite" as const), id: hex(16), text: fc.string() }),
   fc.record({ kind: fc.constant("setPrincipal" as const), rule: rules }),

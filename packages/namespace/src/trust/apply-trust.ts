@@ -24,7 +24,7 @@ import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
 import type { Tenant } from "./tenant-records.ts";
-import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
+import { auditLinesMax, enrolmentsMax, rulesWithGossipKey, tokensMax } from "./trust-records.ts";
 import type { ChangeTrust, Enrolment, TrustBook, TrustChange } from "./trust-records.ts";
 
 /** Used and expired tokens stay for so long: who comes too late learns why. */
@@ -41,6 +41,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (change.kind === "moveTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithMovedTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setIssuer" && (content.superblock()?.rulesVersion ?? 1) < rulesWithIssuers) return fail("NOT_SUPPORTED");
   if (change.kind === "login" && (content.superblock()?.rulesVersion ?? 1) < rulesWithLogins) return fail("NOT_SUPPORTED");
+  if (change.kind === "setGossipKey" && (content.superblock()?.rulesVersion ?? 1) < rulesWithGossipKey) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const isLasting = (content.superblock()?.rulesVersion ?? 1) >= rulesWithLastingMembers;
   const outcome = judge(book, change, nowSec);
@@ -64,6 +65,7 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
   if (keyring !== null && (keyringOf(change) ?? keyring.label) !== keyring.label) return fail("BUSY");
   switch (change.kind) {
     case "keyring":
+    case "setGossipKey":
       return done;
     case "audit":
       return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
@@ -183,6 +185,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return dropTenant(book, change.id, nowSec);
     case "keyring":
       return void (book.keyring = change.keyring);
+    case "setGossipKey":
+      return void (book.gossipKey ||= change.key);
     case "audit":
       for (const [index, line] of change.lines.entries()) {
         const seq = change.after + index + 1;

@@ -11,6 +11,7 @@
  *                 | count v | id 16, ticket, name of its issuer | … |
  *                 version 8, only with logins, goes on as login-format.ts says
  *                 version 9, only with named keys, goes on: | count v | named key | … |
+ *                 version 10, only with a key for the gossip, goes on: | key |
  *     issuer      | name | url | audience | keys | url of the keys | authorities |
  *     rule        | pattern | grants | denied 1 |
  *     ticket      | principal | until v |
@@ -47,6 +48,7 @@ const kerberosVersion = 6;
 const issuerVersion = 7;
 const loginVersion = 8;
 const namedKeyVersion = 9;
+const gossipVersion = 10;
 const hashBytes = 32;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
@@ -77,6 +79,7 @@ const kinds: readonly TrustChange["kind"][] = [
   "enrolByIdentity",
   "login",
   "setNamedKey",
+  "setGossipKey",
 ];
 
 function readRole(reader: ByteReader): EnrolledRole {
@@ -222,11 +225,13 @@ export function emptyTrustBook(): TrustBook {
     tickets: new Map(),
     issuers: new Map(),
     people: emptyLoginBook(),
+    gossipKey: "",
   };
 }
 
 /** The oldest one that has room for all, so that earlier releases can read it. */
-function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers, people, namedKeys }: TrustBook): number {
+function versionOf({ tenants, rates, accessKeys, sites, principals, tickets, issuers, people, namedKeys, gossipKey }: TrustBook): number {
+  if (gossipKey !== "") return gossipVersion;
   if (namedKeys.size > 0) return namedKeyVersion;
   if (!isUnused(people)) return loginVersion;
   if (issuers.size > 0 || [...tickets.values()].some(({ issuer }) => issuer !== undefined)) return issuerVersion;
@@ -266,13 +271,14 @@ export function encodeTrustBook(book: TrustBook): Uint8Array {
   writeTickets(shared, ofIssuers);
   if (version >= loginVersion) writeLoginBook(shared, book.people);
   if (version >= namedKeyVersion) shared.list([...book.namedKeys.values()], writeNamedKey);
+  if (version >= gossipVersion) shared.utf8(book.gossipKey);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > namedKeyVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > gossipVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
@@ -287,9 +293,11 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const ofIssuers = version >= issuerVersion ? readTickets(reader, readIdentityTicket) : [];
   const people = version >= loginVersion ? readLoginBook(reader) : emptyLoginBook();
   const namedKeys = version >= namedKeyVersion ? readList(reader, reader.varint(), readNamedKey) : [];
+  const gossipKey = version >= gossipVersion ? reader.utf8() : "";
   reader.end();
   return {
     people,
+    gossipKey,
     tokens: new Map(tokens.map((token) => [token.hash, token])),
     enrolments: new Map(enrolments.map((one) => [one.id, one])),
     audited,
@@ -348,6 +356,8 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return writeNamedKey(writer, change.key);
     case "dropKey":
       return void writer.utf8(change.id);
+    case "setGossipKey":
+      return void writer.utf8(change.key);
     case "setSite":
       return void writer.utf8(change.id).utf8(change.text);
     case "setPrincipal":
@@ -406,6 +416,8 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, key: readNamedKey(reader) };
     case "dropKey":
       return { kind, id: reader.utf8() };
+    case "setGossipKey":
+      return { kind, key: reader.utf8() };
     case "setSite":
       return { kind, id: reader.utf8(), text: reader.utf8() };
     case "setPrincipal":

@@ -73,7 +73,12 @@ export interface TrustBook {
   /** By name. */
   readonly issuers: Map<string, Issuer>;
   readonly people: LoginBook;
+  /** The secret of the gossip between servers without certificates. Empty until they need one. */
+  gossipKey: string;
 }
+
+/** The first version in which servers without certificates have a secret for their gossip. */
+export const rulesWithGossipKey: number = 13;
 
 /** The whole book is one record. */
 export const tokensMax = 1_000;
@@ -100,6 +105,8 @@ export type TrustChange =
   /** The lines of a node's audit log that follow the line with the number `after`. */
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
+  /** The first one stays. */
+  | { readonly kind: "setGossipKey"; readonly key: string }
   | { readonly kind: "login"; readonly step: LoginStep }
   | AccessKeyChange
   | NamedKeyChange
