@@ -8,7 +8,8 @@
  * It is served from memory and never waits for the server or the kernel, so that `cfs status`
  * answers while everything else waits. Sockets lie in the run directory of the user who mounts,
  * which nobody else may enter, named by a hash of the mount point. Those of mounts that are gone
- * are removed by the next mount.
+ * are removed by the next mount. Another user can make a run directory below /tmp first, so both
+ * ends also ask the kernel for the user of the other one.
  */
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -18,6 +19,7 @@ import { troublesOf } from "@cfs/client";
 import type { CacheStatus, DataThreadsStatus, SessionTroubles } from "@cfs/client";
 import { CfsError, listCfsMounts, ownVersion, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
+import { Admission, peerUserOf } from "@cfs/native";
 import { isNobodyThere, listenOn } from "@cfs/rpc";
 import { takeOrder } from "./control-orders.ts";
 import type { Order } from "./control-orders.ts";
@@ -89,7 +91,7 @@ export async function removeDeadSockets(directory: string, mounts: readonly Moun
   for (const name of readdirSync(directory)) {
     if (!name.endsWith(".sock") || living.has(name)) continue;
     const path = `${directory}/${name}`;
-    if ((await ask(path, askTimeoutMs, clock)).kind === "dead") rmSync(path, { force: true });
+    if ((await ask(path, process.getuid?.() ?? 0, clock)).kind === "dead") rmSync(path, { force: true });
   }
 }
 
@@ -134,7 +136,9 @@ export async function serveControl(
   const directory = runDirectory();
   const path = `${directory}/${socketName(mountpoint, phase)}`;
   const askers = new Set<Socket>();
+  const admission = new Admission();
   const server = createServer((socket) => {
+    if (admission.refusal(peerUserOf(socket), "this mount") !== null) return void socket.destroy();
     askers.add(socket.on("close", () => askers.delete(socket)));
     socket.on("error", () => socket.destroy());
     socket.write(`${JSON.stringify(status())}\n`);
@@ -201,7 +205,7 @@ export async function holdMount(mount: Pick<MountEntry, "mountpoint" | "options"
     const held = await holdWorker(mount, clock);
     if (held.answer.kind === "answers" || held.answer.kind === "hidden") return held;
     const paths = runDirectoriesOf(ownerUid).map((directory) => `${directory}/${socketName(mount.mountpoint, "supervised")}`);
-    const answers = await Promise.all(paths.map((path) => ask(path, askTimeoutMs, clock)));
+    const answers = await Promise.all(paths.map((path) => ask(path, ownerUid, clock)));
     if (answers.every(({ kind }) => kind === "dead")) return held;
     if (clock.monotonicMs() > (held.answer.kind === "dead" ? restartMs : askTimeoutMs)) return nobody({ kind: "silent" });
   }
@@ -213,7 +217,7 @@ async function holdWorker(mount: Pick<MountEntry, "mountpoint" | "options">, clo
   for (const directory of runDirectoriesOf(ownerUid)) {
     // The worker is asked last as well: it may have taken over in between.
     for (const phase of ["serving", "starting", "serving"] as const) {
-      const held = await hold(`${directory}/${socketName(mount.mountpoint, phase)}`, askTimeoutMs, clock);
+      const held = await hold(`${directory}/${socketName(mount.mountpoint, phase)}`, ownerUid, clock);
       if (held.answer.kind === "answers") return held;
       if (held.answer.kind !== "dead") worst = held.answer.kind === "hidden" ? nobody({ kind: "hidden", ownerUid }) : held;
     }
@@ -225,13 +229,13 @@ function nobody(answer: MountAnswer): HeldMount {
   return { answer, ended: Promise.resolve(null), order: () => undefined, release: () => undefined };
 }
 
-async function ask(path: string, timeoutMs: number, clock: Clock): Promise<MountAnswer> {
-  const held = await hold(path, timeoutMs, clock);
+async function ask(path: string, ownerUid: number, clock: Clock): Promise<MountAnswer> {
+  const held = await hold(path, ownerUid, clock);
   held.release();
   return held.answer;
 }
 
-function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount> {
+function hold(path: string, ownerUid: number, clock: Clock): Promise<HeldMount> {
   return new Promise((resolve) => {
     const socket = connect(path).setEncoding("utf8");
     let text = "";
@@ -240,10 +244,14 @@ function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount>
       socket.destroy();
       resolve(nobody(answer));
     };
-    const cancelTimer = clock.after(timeoutMs, () => give({ kind: "silent" }));
+    const cancelTimer = clock.after(askTimeoutMs, () => give({ kind: "silent" }));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code === "EACCES" || error.code === "EPERM") give({ kind: "hidden", ownerUid: 0 });
       else give({ kind: isNobodyThere(error) ? "dead" : "silent" });
+    });
+    socket.on("connect", () => {
+      const user = peerUserOf(socket);
+      if (typeof user === "number" && user !== ownerUid && user !== 0) give({ kind: "dead" });
     });
     socket.on("end", () => give({ kind: "silent" }));
     socket.on("data", (chunk: string) => {

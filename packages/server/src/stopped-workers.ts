@@ -68,7 +68,7 @@ function keepStopped(keys: TextCipher, drive: string, worker: string, report: st
   const file = `${drive}/${fileOf(worker)}`;
   try {
     // A drive that was unmounted leaves a directory that is not ours.
-    if (existsSync(`${drive}/identity.json`)) writeFileSync(file, keys.sealText(file, report), { flush: true });
+    if (existsSync(`${drive}/identity.json`)) writeFileSync(file, keys.sealText(file, report), { flush: true, mode: 0o600 });
   } catch (reason) {
     writeToStderr(`cfs: ${shownText(drive)} did not take the report: ${(reason as NodeJS.ErrnoException).code ?? ""}\n`);
   }
