@@ -25,6 +25,8 @@ export function uidsOf(option: string, users: readonly string[]): Promise<number
 }
 
 export class Admission {
+  /** Those of the option. */
+  readonly allowedUids: readonly number[];
   readonly #uids: ReadonlySet<number | undefined>;
 
   /** `users`: the values of `--allow-user`, names or numbers. */
@@ -33,6 +35,7 @@ export class Admission {
   }
 
   constructor(allowedUids: readonly number[] = []) {
+    this.allowedUids = allowedUids;
     this.#uids = new Set([0, process.geteuid?.(), ...allowedUids]);
   }
 

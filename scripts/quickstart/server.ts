@@ -79,10 +79,12 @@ export async function spawnServer(parts: ServerParts): Promise<ServerProcess> {
   if (existsSync(logPath) && statSync(logPath).size > logBytesMax) renameSync(logPath, `${logPath}.1`);
   const drives = driveFolders(parts);
   for (const drive of drives) mkdirSync(drive, { recursive: true });
-  const log = openSync(logPath, "a");
+  const log = openSync(logPath, "a", 0o600);
   try {
     const args = [...orderOf(parts, drives), ...drives.flatMap((drive) => ["--data", drive]), "--listen", `127.0.0.1:${port}`];
     args.push("--rebuild-after", `${rebuildAfterSeconds}s`, "--http", `127.0.0.1:${httpPort}`);
+    // Who has typed sudo opens the dashboard and tries the commands without it.
+    if (process.geteuid?.() === 0 && process.env["SUDO_UID"]) args.push("--allow-user", process.env["SUDO_UID"]);
     const child = spawn(join(root, "cfs"), args, { cwd: folder, detached: true, stdio: ["ignore", log, log] });
     const startTicks = child.pid === undefined ? null : processStart(child.pid);
     if (child.pid === undefined || startTicks === null) throw new Problem("the server process could not be started", `See ${logPath}`);

@@ -87,7 +87,7 @@ test.skipIf(whyNot !== null)(
 
     await guest.must(`${named}; echo 1 >/sys/block/$(named SATA-2)/device/delete; echo 1 >/sys/block/$(named NVME-1)/device/device/remove`);
     await expect.poll(kept, patiently).toMatch(/a drive failed[^]*lost the disk.*lost the disk/);
-    const { stdout } = await guest.run(`${cfs} admin drive list --long --json`, longMs);
+    const { stdout } = await guest.run(`${cfs} admin drive list --server-user nobody --long --json`, longMs);
     const [gone, health] = [
       { whyUnread: "the kernel has lost the disk" },
       { failure: "its reliability is degraded", wearPercent: 0, temperatureCelsius: 50 },

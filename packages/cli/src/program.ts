@@ -12,6 +12,7 @@ import type { Guess } from "./guesses.ts";
 import { groupByTask, taskHelp } from "./help-groups.ts";
 import { logLevelFlag } from "./input/log-level-option.ts";
 import { flag, UsageError } from "./input/parse.ts";
+import { addServerUser } from "./input/server-user-flag.ts";
 import { Ui, type UiParts } from "./output/output.ts";
 import { adviceByLine } from "./peer-words.ts";
 import { addSiblingVerbs, isVerb, safeExample, valueFlags, withSafeHint } from "./verbs.ts";
@@ -137,6 +138,7 @@ function settle(command: Command, ui: Ui, path: string): void {
   // The parser that commander makes for choices knows only the exact words.
   for (const option of command.options)
     if (option.argChoices && option.long !== logLevelFlag) option.argParser(flag(oneOf(option.argChoices, "a choice")));
+  addServerUser(command, path);
   addSiblingVerbs(command);
   showNames(command, groupByTask(command, path));
   for (const child of command.commands) settle(child, ui, `${path} ${child.name()}`);

@@ -35,7 +35,7 @@ export interface ChildEnd {
 }
 
 const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1"];
-const commonVariables = ["PATH", "NODE_COMPILE_CACHE"];
+const commonVariables = ["PATH", "NODE_COMPILE_CACHE", "CFS_SERVER_USER"];
 /** The default of Node. */
 const v8ThreadsMax = 4;
 const silenceMsMax = 120_000;

@@ -294,7 +294,7 @@ export async function whenServing(
   signal: AbortSignal,
 ): Promise<void> {
   const { allowOther: _other, allowDevices: _devices, allowSetId: _setId, hasSupervisor: _supervisor, logFile: _log, ...own } = options;
-  const config: WorkerConfig = { ...own, changesPath };
+  const config: WorkerConfig = { ...own, changesPath, serverUids: [] };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();

@@ -9,6 +9,7 @@ import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { connectGateway } from "@cfs/client";
 import { CfsError, jsonLogger, shellWord } from "@cfs/core";
+import { acceptFirstServer, acceptServerUsers } from "@cfs/rpc";
 import { handOverVersion, mustKnowHandOver } from "@cfs/vfs";
 import { holdMount, queryMount } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
@@ -43,10 +44,20 @@ export function checkSuccessor([program = "", ...words]: readonly string[], conf
   });
 }
 
+/**
+ * A mount of 0.5.0 did not look at the user of its server. It keeps the one that it has now, and
+ * `onCompleted` passes that on to later workers.
+ */
+export function keepServerUser(config: WorkerConfig, onCompleted: (config: WorkerConfig) => void): void {
+  if (config.serverUids === undefined) acceptFirstServer((uid) => onCompleted({ ...config, serverUids: [uid] }));
+  else acceptServerUsers(config.serverUids);
+}
+
 /** What the new program does for `--check`. A server of an older release would never let it in. */
 export async function checkTakeOver(text: string): Promise<void> {
   const { handOverVersion: version, config } = JSON.parse(text) as UpgradeCheck;
   mustKnowHandOver(version);
+  keepServerUser(config, () => undefined);
   const logger = jsonLogger(() => undefined, "error");
   try {
     await (await connectGateway(logger, { ...config, name: "cfs mount --upgrade", settings: { isReadOnly: true } })).close();

@@ -13,7 +13,7 @@ import { notifyThreadsMax } from "@cfs/fuse";
 import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
 import { reportDeath } from "./death-notice.ts";
 import { isHeldMount, Supervision } from "./supervision.ts";
-import { checkTakeOver } from "./upgrade.ts";
+import { checkTakeOver, keepServerUser } from "./upgrade.ts";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
 
@@ -53,6 +53,7 @@ async function serve(config: WorkerConfig): Promise<void> {
     letHeapGrow(usableMemoryBytes() / 2);
     mountpoint = config.mountpoint;
     supervision?.handOver.note("config", config);
+    keepServerUser(config, (completed) => supervision?.handOver.note("config", completed));
     stopIfAsked();
     worker = await startWorker(config, writeToStderr, supervision);
     // Until the mounting process has seen the mount work, the end of this one is its error.

@@ -32,6 +32,8 @@ import { WorkerControl } from "./worker-control.ts";
 export interface WorkerConfig extends Omit<MountOptions, "allowOther" | "allowDevices" | "allowSetId" | "hasSupervisor" | "logFile"> {
   /** The file for kept changes that the supervisor has open. */
   readonly changesPath: string | null;
+  /** It also accepts the servers of these users. Missing in a mount that 0.5.0 has made. */
+  readonly serverUids?: readonly number[];
 }
 
 /** What the worker answers, once. */

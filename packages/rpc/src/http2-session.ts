@@ -18,6 +18,7 @@ import { limits } from "./limits.ts";
 import { fromNodeError } from "./node-error.ts";
 import { connectSecurely } from "./security.ts";
 import type { ClientSecurity } from "./security.ts";
+import { mustAcceptServer } from "./server-users.ts";
 import type { Address, ConnectOptions, StreamService } from "./transport.ts";
 
 /** The method that opens a hot stream of the service. */
@@ -101,7 +102,9 @@ export async function withDeadline<T>(
 export async function openSession(parts: SessionParts, address: Address, options: SessionOptions): Promise<OpenSession> {
   const peer = formatAddress(address);
   const doing = `cannot connect to ${peer}`;
-  const socket = await withDeadline(parts.clock, options, doing, (onCancel) => openSocket(parts, address, doing, onCancel));
+  const socket = await withDeadline(parts.clock, options, doing, (onCancel) =>
+    (parts.security ? openSocket : openPlainSocket)(parts, address, doing, onCancel),
+  );
   let failure: CfsError | null = null;
   const session = connectHttp2(`${parts.security ? "https" : "http"}://${peer}`, {
     createConnection: () => socket,
@@ -136,16 +139,37 @@ export async function openSession(parts: SessionParts, address: Address, options
   return { session, peer, failure: () => failure, cut };
 }
 
+/** To a server without certificates, whose user this process accepts. */
+export async function openPlainSocket(
+  parts: Pick<SessionParts, "clock">,
+  address: Address,
+  doing: string,
+  onCancel: (run: () => void) => void,
+): Promise<Socket> {
+  const socket = await openSocket(parts, address, doing, onCancel, { isPaused: true });
+  try {
+    await mustAcceptServer(socket, formatAddress(address));
+  } catch (reason) {
+    socket.destroy();
+    throw reason;
+  }
+  socket.read(0);
+  return socket;
+}
+
+/** `isPaused`: it reads nothing yet, because a native session could not take such bytes over. */
 export function openSocket(
   { security = null }: SessionParts,
   address: Address,
   doing: string,
   onCancel: (run: () => void) => void,
+  { isPaused = false }: { readonly isPaused?: boolean } = {},
 ): Promise<Socket> {
   const { promise, resolve, reject } = Promise.withResolvers<Socket>();
   const fail = (error: unknown): void => reject(fromNodeError(error, doing));
   const open = (): void => {
     socket.off("error", fail);
+    if (isPaused) socket.pause();
     resolve(socket);
   };
   const { host, port } = address;

@@ -8,7 +8,7 @@
  * name: a server that cannot have both does not start, so a client never meets another one there
  * than it would by TCP.
  */
-import { peerUserOf } from "@cfs/native";
+import type { PeerUser } from "@cfs/native";
 import type { Address } from "./transport.ts";
 
 const loopback = "127.0.0.1";
@@ -23,10 +23,10 @@ function nameOf(port: number): string {
 
 /**
  * In a cluster both ends want the same user at the other one: who can read the drives of a server
- * needs no certificate to use it. All others take TLS. `fd`: a connected socket.
+ * needs no certificate to use it. All others take TLS.
  */
-export function isSameUser(fd: number): boolean {
-  return peerUserOf(fd) === process.getuid?.();
+export function isSameUser(user: PeerUser): boolean {
+  return user === process.getuid?.();
 }
 
 /** Where a server that listens on `address` is reached locally; null when it is not. */

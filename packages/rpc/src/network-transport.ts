@@ -9,16 +9,17 @@
  */
 import { CfsError, formatAddress, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { localConnect } from "@cfs/native";
+import { localConnect, peerUserOf } from "@cfs/native";
 import { closeSync } from "node:fs";
 import type { Socket } from "node:net";
 import { ClientEnd } from "./http2-end.ts";
-import { grpcContentType, openSocket, streamPath, withDeadline } from "./http2-session.ts";
+import { grpcContentType, openPlainSocket, openSocket, streamPath, withDeadline } from "./http2-session.ts";
 import { NativeSession } from "./native-session.ts";
 import type { ClientSecurity } from "./security.ts";
 import { LocalEnd } from "./local-end.ts";
 import { isSameUser, localConnectName } from "./local-socket.ts";
 import { RpcServer } from "./rpc-server.ts";
+import { mustAcceptServer } from "./server-users.ts";
 import { askLineage, lineageHeader } from "./shown-lineage.ts";
 import type { LineageJudge } from "./shown-lineage.ts";
 import { StreamConnection } from "./stream-connection.ts";
@@ -97,7 +98,7 @@ export class NetworkTransport implements Transport {
     const peer = formatAddress(address);
     const doing = `cannot connect to ${peer}`;
     return await withDeadline(this.#clock, options, doing, async (onCancel) => {
-      const socket = await openSocket({ clock: this.#clock }, address, doing, onCancel);
+      const socket = await (security === null ? openPlainSocket : openSocket)({ clock: this.#clock }, address, doing, onCancel);
       return (await this.#openStream({ socket, peer, security, choice: this.#choice }, options.service ?? "Session", onCancel)).connection;
     });
   }
@@ -155,11 +156,18 @@ export class NetworkTransport implements Transport {
     const name = this.#isLocalPreferred && options.service !== "Raft" ? localConnectName(address) : null;
     const fd = name === null ? -1 : localConnect(name);
     if (name === null || fd < 0) return null;
-    if (isCluster && !isSameUser(fd)) {
+    const user = peerUserOf(fd);
+    if (isCluster && !isSameUser(user)) {
       closeSync(fd);
       return null;
     }
     const peer = formatAddress(address);
+    try {
+      if (!isCluster) await mustAcceptServer(fd, peer);
+    } catch (reason) {
+      closeSync(fd);
+      throw reason;
+    }
     const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const end = new LocalEnd({ fd, peer, clock: this.#clock, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
     const connection = new StreamConnection({ end, pool: this.#pool, peer, after }, { closeTimeoutMs: this.#closeTimeoutMs });
@@ -167,7 +175,7 @@ export class NetworkTransport implements Transport {
       await withDeadline(this.#clock, options, `cannot connect to ${peer}`, async (onCancel) => {
         await end.opened;
         // In this order, an answer of another process means that the stream is dead.
-        const refusal = this.#judgeLineage?.(await askLineage(name, isCluster, onCancel), peer);
+        const refusal = this.#judgeLineage?.(await askLineage(name, user, onCancel), peer);
         if (refusal) throw refusal;
       });
     } catch (error) {

@@ -5,6 +5,8 @@
  * Each session is bounded in streams, window and headers, and pinged; each hot stream becomes a
  * Connection for `onConnection`. Closing ends connections first (what they queued goes out), then
  * tells peers to go (GOAWAY), and cuts what is left after `closeTimeoutMs`.
+ * Without certificates, the kernel names the user of each connection. One who is not admitted gets
+ * only the refusal.
  * Invariant: after `close` resolves no socket, stream or timer of this server is left.
  */
 import { assert, CfsError, formatAddress, patient } from "@cfs/core";
@@ -12,8 +14,8 @@ import type { Clock } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";
 import { createServer } from "node:net";
 import type { Server, Socket } from "node:net";
-import { LocalListener } from "@cfs/native";
-import type { WireHeaders, WireStream } from "@cfs/native";
+import { Admission, LocalListener, peerUserOf } from "@cfs/native";
+import type { PeerUser, WireHeaders, WireStream } from "@cfs/native";
 import { trailersOf } from "./grpc-status.ts";
 import { ServerEnd } from "./http2-end.ts";
 import { grpcContentType, streamPath } from "./http2-session.ts";
@@ -34,8 +36,10 @@ export interface RpcServerParts {
   readonly clock: Clock;
   /** Where received payloads go; plain memory when it is missing. */
   readonly pool?: PayloadPool;
-  /** Null or missing: plain connections, from this machine only. */
+  /** Null or missing: plain connections, from the users of this machine that `admission` names. */
   readonly security?: ServerSecurity | null;
+  /** Default: root and the own user. */
+  readonly admission?: Admission | undefined;
   /** Default: no libfabric. */
   readonly choice?: TransportChoice;
 }
@@ -80,12 +84,15 @@ export interface RpcServerOptions {
 const acceptAgainMs = 1_000;
 /** A peer that is slower holds a socket for nothing. */
 const handshakeMs = 10_000;
+/** Connections that only wait to hear why they are refused. Further ones are closed. */
+const refusedMax = 32;
 const localUse: TransportUse = { transport: "local", why: "both ends are on one machine", fabricBytes: 0 };
 const serviceByPath: ReadonlyMap<string, StreamService> = new Map(streamServices.map((service) => [streamPath(service), service]));
 
 export class RpcServer implements Listener {
   readonly #server: Server;
   readonly #security: ServerSecurity | null;
+  readonly #admission: Admission;
   /** For clients on this machine. */
   readonly #locals: LocalListener[] = [];
   readonly #lineage: (() => string) | undefined;
@@ -102,6 +109,8 @@ export class RpcServer implements Listener {
   readonly #connectionsMax: number;
   /** The owner is null on a plain connection, and during the handshake. */
   readonly #sessions: Map<NativeSession, KnownPeer | null> = new Map();
+  /** Those of users who are not admitted. They do not count against the limit of the others. */
+  readonly #refused: Map<NativeSession, CfsError> = new Map();
   readonly #connections: Set<StreamConnection> = new Set();
   readonly #calls: Set<Promise<void>> = new Set();
   readonly #closing: AbortController = new AbortController();
@@ -126,6 +135,7 @@ export class RpcServer implements Listener {
     this.#closeTimeoutMs = options.closeTimeoutMs ?? 2000;
     this.#connectionsMax = options.connectionsMax ?? limits.connectionsMax;
     this.#security = parts.security ?? null;
+    this.#admission = parts.admission ?? new Admission();
     this.#server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket));
   }
 
@@ -161,7 +171,16 @@ export class RpcServer implements Listener {
     if (name === null) return;
     this.#listenAt(name, (fd) => this.#acceptLocal(fd));
     const lineage = this.#lineage;
-    if (lineage !== undefined) this.#listenAt(lineageSocketName(name), (fd) => showLineage(fd, lineage()));
+    if (lineage === undefined) return;
+    this.#listenAt(lineageSocketName(name), (fd) => showLineage(fd, this.#refusalOf(peerUserOf(fd)) === null ? lineage() : ""));
+  }
+
+  /** For a connection that shows no certificate. */
+  #refusalOf(user: PeerUser): CfsError | null {
+    if (this.#security === null) return this.#admission.refusal(user, "this server");
+    return isSameUser(user)
+      ? null
+      : new CfsError("KEY_REJECTED", "on its own machine a cluster answers other users with a certificate only");
   }
 
   #listenAt(name: string, onAccept: (fd: number) => void): void {
@@ -202,19 +221,21 @@ export class RpcServer implements Listener {
 
   #accept(socket: Socket): void {
     const peer = remoteOf(socket);
-    if (this.#closing.signal.aborted || peer === null || this.#sessions.size >= this.#connectionsMax) {
+    const refusal = this.#security === null ? this.#refusalOf(peerUserOf(socket)) : null;
+    const isFull = refusal === null ? this.#sessions.size - this.#refused.size >= this.#connectionsMax : this.#refused.size >= refusedMax;
+    if (this.#closing.signal.aborted || peer === null || isFull) {
       socket.destroy();
       return;
     }
     try {
-      this.#beginSession(socket, peer);
+      this.#beginSession(socket, peer, refusal);
     } catch (reason) {
       // For example, no descriptor was left. The socket is closed, and the peer tries again.
       this.#security?.failed(CfsError.from(reason).text, peer);
     }
   }
 
-  #beginSession(socket: Socket, peer: string): void {
+  #beginSession(socket: Socket, peer: string, refusal: CfsError | null): void {
     const security = this.#security;
     const session: NativeSession = new NativeSession(
       {
@@ -224,7 +245,7 @@ export class RpcServer implements Listener {
         security,
         kernelTls: this.#choice.kernelTls,
         onOpened: ([certificate = null]) => {
-          cancelCut();
+          if (refusal === null) cancelCut();
           this.#sessions.set(session, security?.meet(certificate, peer) ?? null);
         },
         onRequest: (stream, headers) => this.#dispatch(session, stream, headers),
@@ -233,6 +254,7 @@ export class RpcServer implements Listener {
           if (this.#sessions.get(session) === null)
             security?.failed(session.failure?.text ?? "the connection ended in the handshake", peer);
           this.#sessions.delete(session);
+          this.#refused.delete(session);
         },
       },
       { keepAliveMs: this.#keepAliveMs },
@@ -241,11 +263,12 @@ export class RpcServer implements Listener {
       session.cut(new CfsError("TIMED_OUT", `no handshake within ${handshakeMs} ms`)),
     );
     this.#sessions.set(session, null);
+    if (refusal !== null) this.#refused.set(session, refusal);
   }
 
   #acceptLocal(fd: number): void {
     const peer = "local";
-    const isWelcome = this.#security === null || isSameUser(fd);
+    const refusal = this.#refusalOf(peerUserOf(fd));
     const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const onReleased = (): void => this.#forget(connection);
     const end = new LocalEnd({ fd, peer, clock: this.#clock, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
@@ -253,8 +276,8 @@ export class RpcServer implements Listener {
       { end, pool: this.#pool, peer, after },
       { closeTimeoutMs: this.#closeTimeoutMs },
     );
-    if (!isWelcome) {
-      connection.fail(new CfsError("KEY_REJECTED", "on its own machine a cluster answers other users with a certificate only"));
+    if (refusal !== null) {
+      connection.fail(refusal);
       return;
     }
     if (this.#connections.size >= this.#connectionsMax) {
@@ -277,6 +300,8 @@ export class RpcServer implements Listener {
   }
 
   #dispatch(session: NativeSession, stream: WireStream, headers: WireHeaders): void {
+    const ofStranger = this.#refused.get(session);
+    if (ofStranger !== undefined) return refuse(stream, ofStranger);
     const known = this.#sessions.get(session) ?? null;
     assert(known !== null || this.#security === null, "a secure server knows the owner of each call");
     const identity = known?.identity ?? null;

@@ -6,8 +6,8 @@
 import { closeSync } from "node:fs";
 import { Socket } from "node:net";
 import { CfsError } from "@cfs/core";
-import { localConnect } from "@cfs/native";
-import { isSameUser } from "./local-socket.ts";
+import { localConnect, peerUserOf } from "@cfs/native";
+import type { PeerUser } from "@cfs/native";
 
 /** Returns why the client must not use this server. `shown` is empty if it has shown none. */
 export type LineageJudge = (shown: string, peer: string) => CfsError | null;
@@ -25,10 +25,11 @@ export function showLineage(fd: number, text: string): void {
   socket.on("error", () => socket.destroy()).end(text, () => socket.destroy());
 }
 
-export async function askLineage(streamName: string, isCluster: boolean, onCancel: (run: () => void) => void): Promise<string> {
+/** `user`: of the stream. The answer of another one does not count. */
+export async function askLineage(streamName: string, user: PeerUser, onCancel: (run: () => void) => void): Promise<string> {
   const fd = localConnect(lineageSocketName(streamName));
   if (fd < 0) return "";
-  if (isCluster && !isSameUser(fd)) {
+  if (peerUserOf(fd) !== user) {
     closeSync(fd);
     return "";
   }

@@ -23,7 +23,8 @@ import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool,
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, setWindowBudget, trimMemory } from "@cfs/native";
-import { RpcServer, TransportChoice } from "@cfs/rpc";
+import type { Admission } from "@cfs/native";
+import { acceptServerUsers, RpcServer, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, DeviceIo, lacksSpace, MirroredKv, RingIo, StateMemory } from "@cfs/storage";
 import type { DeviceWish } from "@cfs/storage";
@@ -78,6 +79,8 @@ export interface ServerOptions
   /** The raw devices of new drives, by their directories. */
   readonly devices?: ReadonlyMap<string, DeviceWish>;
   readonly listen: Address;
+  /** Who may connect while there are no certificates. Default: root and the own user. */
+  readonly admission?: Admission | undefined;
   /** Where the dashboard, /metrics and /healthz are served; null for nowhere. */
   readonly http: Address | null;
   readonly httpHidesPaths?: boolean | undefined;
@@ -164,7 +167,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list, drives.plan));
-  const damage = new DamageReport({ clock, keys, logger, drives }, options.listen);
+  const damage = new DamageReport({ clock, keys, logger, drives, admission: options.admission }, options.listen);
   const store = await damage.of(openState({ ...memory, clock: driveClock, keys, random, logger }, drives, (path) => onStateFailed(path)));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
@@ -265,7 +268,7 @@ async function openTrust(
   return trust;
 }
 
-interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" | "advertise" | "seeds"> {
+interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret" | "advertise" | "seeds" | "admission"> {
   readonly listen: Address;
   readonly connectionsMax: number;
   readonly routes: readonly Route[];
@@ -293,13 +296,13 @@ function adminCallsOf(
 
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, options: ListenOptions): Promise<RpcServer> {
-  const { listen: address, connectionsMax, routes, onShutdown } = options;
+  const { listen: address, connectionsMax, routes, onShutdown, admission } = options;
   await mustBeMember(node.memberView, options.seeds);
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trustRoutes(clock, trust, () => node.clients);
   const admin = adminCallsOf(node, parts, options, onShutdown);
-  return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
+  return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null, admission }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
     routes: [...node.routes(admin), ...trusting, ...routes],
     lineage: () => shownLineage(node.memberView, parts.drives.clusterId),
@@ -312,7 +315,7 @@ function hasCertificates({ data, isInit, join }: ServerOptions): boolean {
   return isInit || (join?.token ?? null) !== null || belongToCluster(data);
 }
 
-/** Without certificates, everybody who reaches the port could read and delete all data. */
+/** Without certificates, nothing proves who connects from another machine. */
 export function withSafeAddress(options: ServerOptions, logger: Logger): ServerOptions {
   const { host, port } = options.listen;
   if ((host !== "0.0.0.0" && host !== "::") || hasCertificates(options)) return options;
@@ -334,6 +337,8 @@ export async function checkMachine(options: ServerOptions): Promise<number> {
   }
   if (shardCount !== null && (shardCount < 1 || shardCount > shardCountMax))
     throw new CfsError("INVALID", `a file system has 1 to ${shardCountMax} shards, and --shards is ${shardCount}`);
+  // Whoever may do everything with this server may also run another one of its cluster.
+  acceptServerUsers(options.admission?.allowedUids ?? []);
   const connectionsMax = connectionsOfThisProcess(data.length);
   await checkAddress(listen);
   if (http === null) return connectionsMax;

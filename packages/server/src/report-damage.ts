@@ -12,6 +12,7 @@ import { CfsError, pause, waitAtMost } from "@cfs/core";
 import type { OpenDrives } from "@cfs/drives";
 import { firstGroup } from "@cfs/engine";
 import { KvState } from "@cfs/namespace";
+import type { Admission } from "@cfs/native";
 import { readStateHead, stateSpace } from "@cfs/replication";
 import { RpcServer, serveUnary } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
@@ -21,6 +22,7 @@ import { SecretsFiles } from "./trust/secrets-files.ts";
 
 export interface DamageParts extends Pick<NodeParts, "clock" | "keys" | "logger"> {
   readonly drives: OpenDrives;
+  readonly admission: Admission | undefined;
 }
 
 /** Undefined if it is the state that cannot be opened. */
@@ -54,7 +56,7 @@ async function tellOthers(parts: DamageParts, listen: Address, cause: CfsError, 
   const refuse = (): Promise<never> => Promise.reject(away);
   const calls = Object.fromEntries(Object.keys(adminService).map((name) => [name, refuse])) as Record<keyof AdminService, () => never>;
   const security = onlyNodes(secrets, { isOpen: (path) => path.includes(".Raft/"), closed: away });
-  const rpc = await RpcServer.listen({ clock, security }, listen, {
+  const rpc = await RpcServer.listen({ clock, security, admission: parts.admission }, listen, {
     routes: serveUnary({ clock }, adminService, calls),
     onConnection: (connection) => void connection.close().catch(() => undefined),
     misdirected: (_dialled, service) => {

@@ -9,6 +9,7 @@ import { DashboardSite } from "./dashboard/site.ts";
 import { entranceOf } from "./files/entrance.ts";
 import { withHiddenPaths } from "./http/hidden-paths.ts";
 import { HttpServer } from "./http/http-server.ts";
+import type { ServerOptions } from "./main.ts";
 import type { Node } from "./node.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Courier } from "./transfers/courier.ts";
@@ -18,7 +19,7 @@ export interface HttpService {
   /** Null without --http. */
   readonly address: Address | null;
   readonly routes: readonly Route[];
-  /** Null without a dashboard. It signs in only without certificates, where all are trusted. */
+  /** Null without a dashboard. It signs in only without certificates, where callers are trusted. */
   readonly dashboardUrl: () => Promise<string | null>;
   /** Lets browsers move files through the server's port at this address, until the result ends. */
   readonly openTransfers: (listen: Address) => AsyncDisposable;
@@ -28,11 +29,7 @@ export interface HttpService {
 export async function serveHttp(
   node: Node,
   { clock, machineClock, logger, drives, trust: trustNow }: NodeParts,
-  {
-    http,
-    advertise,
-    httpHidesPaths,
-  }: { readonly http: Address | null; readonly advertise: readonly Address[]; readonly httpHidesPaths?: boolean | undefined },
+  { http, advertise, httpHidesPaths, admission }: Pick<ServerOptions, "http" | "advertise" | "httpHidesPaths" | "admission">,
   calls: ReturnType<Node["adminCalls"]>,
 ): Promise<HttpService> {
   const trust = trustNow();
@@ -45,6 +42,7 @@ export async function serveHttp(
       ...parts,
       calls,
       courier,
+      admission,
       trustCalls,
       files: readPageFiles(),
       nodeId: drives.nodeId,

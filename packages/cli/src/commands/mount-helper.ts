@@ -10,6 +10,7 @@ import { mountCfs, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { useTicket } from "../input/kerberos-flags.ts";
 import { wordsDroppedByCaller } from "../mount/dropped-words.ts";
+import { useServerUser } from "../input/server-user-flag.ts";
 import { fixedWords, flagsAmong } from "../mount/mount-flag-words.ts";
 import { type HelperRequest, parseHelperArguments } from "../mount/mount-helper-options.ts";
 import { remountWith } from "../mount/remount.ts";
@@ -54,6 +55,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     return remount(request);
   }
   const { server, mountpoint, flagWords } = request;
+  await useServerUser("server_user", request.serverUser);
   await useTicket(server, request, ui.signal);
   const options = await mountOptions(mountpoint, { ...request, options: flagsAmong(flagWords) });
   await mountCfs(options, false, ui.signal);

@@ -10,6 +10,7 @@ import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { CfsError, type ErrorCode, mustBeOutsideCfs, mustNotAbandon, parseSwitch } from "@cfs/core";
+import { Admission } from "@cfs/native";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
@@ -142,6 +143,7 @@ export async function serverOptions(
     data,
     devices: pairDevices(data, flags.device ?? (flags.data === undefined ? file.devices?.map(inFile) : [])),
     listen: { host: host ?? usual().host, port: port ?? defaultPort },
+    admission: await Admission.of(flags.allowUser ?? file.allowUser ?? []),
     http: flags.http ?? file.http ?? null,
     logLevel: flags.log ?? file.log ?? "info",
     degraded: flags.degraded ?? file.degraded ?? false,

@@ -25,6 +25,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags, HostedFlags
   readonly data?: readonly string[] | undefined;
   readonly devices?: readonly string[] | undefined;
   readonly listen?: AddressParts | undefined;
+  readonly allowUser?: readonly string[] | undefined;
   readonly http?: Address | undefined;
   readonly httpHidePaths?: boolean | undefined;
   readonly s3?: Address | undefined;
@@ -55,6 +56,7 @@ const schema: z.ZodType<ServerFile> = keys({
   data: listOf(parsed(parsePath)),
   devices: listOf(parsed(parsePath)),
   listen: parsed(splitAddress),
+  allowUser: listOf(parsed(String)),
   http: parsed(parseServerHttp),
   httpHidePaths: parsed(parseSwitch),
   s3: parsed(parseHostedListen),

@@ -43,6 +43,11 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
       repeatedFlag(parseAdvertised),
     )
     .option(
+      "--allow-user <user>",
+      "without certificates: this user may also connect, and then do everything; repeat it (default: only root and the server's user)",
+      repeatedFlag(String),
+    )
+    .option(
       "--authority-secret <file>",
       "a file with the secret that opens the key of the cluster's authority (default: a file in ~/.cfs)",
       flag(parsePath),

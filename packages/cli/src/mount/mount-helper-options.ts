@@ -23,6 +23,7 @@ import { parseSubdir } from "./subdir.ts";
 export interface HelperRequest extends MountFlags {
   readonly mountpoint: string;
   readonly isRemount: boolean;
+  readonly serverUser?: string;
   /** `-f`: everything but the mount itself. */
   readonly isFake: boolean;
   /** Words about flags of the mount, one for each thing that was spoken of. */
@@ -42,7 +43,10 @@ const foreignWords: ReadonlySet<string> = new Set([
   "context", "fscontext", "defcontext", "rootcontext",
 ]); // prettier-ignore
 
-type Draft = { -readonly [Name in keyof Omit<MountFlags, "server">]: MountFlags[Name] } & { readonly flags: FlagWords };
+type Draft = { -readonly [Name in keyof Omit<MountFlags, "server">]: MountFlags[Name] } & {
+  readonly flags: FlagWords;
+  serverUser?: string;
+};
 
 const parseCacheMode = oneOf(cacheModes, "a cache mode");
 
@@ -74,6 +78,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   gid: (draft, value) => void (draft.gid = parseOwnerId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
+  server_user: (draft, value) => void (draft.serverUser = value),
   kerberos_host: (draft, value) => void (draft.kerberosHost = parseKerberosHost(value)),
   http: (draft, value) => void (draft.http = parseMetrics(value)),
   trace_endpoint: (draft, value) => void (draft.traceEndpoint = parseTraceEndpoint(value)),

@@ -90,7 +90,7 @@ export async function serveTree(workplace: Workplace, options: TreeOptions): Pro
   const mountWords = [...program, "mount", "--server", server.answer.address ?? "", ...flags, workplace.mountpoint(side)];
   const mount = await start(
     workplace,
-    { name: `${side} mount`, words: mountWords },
+    { name: `${side} mount`, words: mountWords, env: { CFS_SERVER_USER: String(identity.user?.uid ?? 0) } },
     advising(`${side} mount`, "remove the cause, then try again"),
   );
   return {

@@ -3,12 +3,14 @@
  *
  * Invariants: only the files, the address of this server and the ways in are open. Without TLS,
  * the peer and the Host header must be loopback, so a name that somebody has pointed at 127.0.0.1
- * gets nothing. Calls are POST requests from the page's own origin. Only a download is a GET, whose
- * address such a call has given out.
+ * gets nothing. Without certificates, the peer must also be an admitted user. Calls are POST
+ * requests from the page's own origin. Only a download is a GET, whose address such a call has
+ * given out.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AdminService, TransferPlanReply } from "@cfs/api";
 import { CfsError, formatAddress, withoutCallNames } from "@cfs/core";
+import { Admission, peerUserOf } from "@cfs/native";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { transferCalls, TransferRoutes } from "./transfer-routes.ts";
 import type { TransferParts } from "./transfer-routes.ts";
@@ -29,6 +31,8 @@ import type { SignInSecrets, Visitor } from "./sign-ins.ts";
 export interface SiteParts extends LinkParts, TransferParts {
   readonly calls: Handlers<AdminService>;
   readonly trustCalls?: JsonCallParts["trustCalls"];
+  /** Who gets anything while there are no certificates. Default: root and the own user. */
+  readonly admission?: Admission | undefined;
   readonly files: ReadonlyMap<string, PageFile>;
   /** Servers on one host need different cookies, because cookies know no ports. */
   readonly nodeId: string;
@@ -72,9 +76,11 @@ const statusByCode: Readonly<Record<string, number>> = {
 export class DashboardSite {
   readonly #parts: SiteParts;
   readonly #transfers: TransferRoutes;
+  readonly #admission: Admission;
 
   constructor(parts: SiteParts) {
     this.#parts = parts;
+    this.#admission = parts.admission ?? new Admission();
     this.#transfers = new TransferRoutes(parts);
   }
 
@@ -91,6 +97,8 @@ export class DashboardSite {
       if (this.#parts.trust !== null) return void response.writeHead(302, { location: `https://${host}${base}` }).end();
       return sendText(response, 403, "this server has no certificates, so its dashboard is only at 127.0.0.1; see: cfs admin dashboard");
     }
+    const refusal = this.#parts.trust === null ? this.#admission.refusal(peerUserOf(request.socket), "this server") : null;
+    if (refusal !== null) return sendText(response, 403, refusal.text);
     if (!path.startsWith(base)) return void response.writeHead(302, { location: base }).end();
     const visit = { request, response, isSecure, peer: formatAddress({ host: remoteAddress, port: remotePort }) };
     if (!path.startsWith(api)) return this.#sendFile(visit, path.slice(base.length));

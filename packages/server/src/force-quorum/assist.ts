@@ -56,7 +56,7 @@ export async function assist(
   const isOpen = (path: string): boolean => Object.values(survivorService).some((method) => method.path === path);
   const closed = new CfsError("UNREACHABLE", "this server is being repaired");
   const security = onlyNodes(own.secrets, { isOpen, closed, revokedIds: inventory.revokedIds });
-  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security }, server.listen, {
+  const rpc = await RpcServer.listen({ clock, pool: payloadPool(io.pool), security, admission: server.admission }, server.listen, {
     routes,
     onConnection: (connection) => void connection.close().catch(() => undefined),
   });

@@ -65,7 +65,7 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
     findSnapshots: async (ino) => (await snapshots.showing(ino)).map((snapshot) => ({ ...snapshot, ino })),
   });
   const trusting = trustRoutes(machine.clock, trust, () => []);
-  const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {
+  const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null, admission: options.admission }, options.listen, {
     onConnection: (connection, service) => (service === "Session" ? sessions.accept(connection) : sessions.hangUp(connection)),
     routes: [...serveUnary(machine, adminService, adminHandlers()), ...trusting],
     lineage: () => lineageText(lineageOf(clusterId, 0)),
