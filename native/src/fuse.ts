@@ -33,6 +33,8 @@ export interface FuseMountOptions {
   readonly mountpoint: string;
   /** Shown as "fuse.SUBTYPE". Default "cfs". */
   readonly subtype?: string;
+  /** The type is "fuseblk.SUBTYPE", on an empty loop device. It needs root. Default false. */
+  readonly hasBlockDevice?: boolean;
   readonly readOnly?: boolean;
   /** Others than the mounting user may enter. Default true as root, else false (needs user_allow_other in /etc/fuse.conf). */
   readonly allowOther?: boolean;
@@ -149,6 +151,7 @@ export async function fuseMount(options: FuseMountOptions): Promise<number> {
     source: options.source,
     mountpoint: options.mountpoint,
     subtype: options.subtype ?? "cfs",
+    hasBlockDevice: options.hasBlockDevice ?? false,
     readOnly: options.readOnly ?? false,
     allowOther: options.allowOther ?? root,
     defaultPermissions: options.defaultPermissions ?? true,

@@ -51,7 +51,7 @@ pub fn find_mistake(directory: &Path) -> Option<String> {
         return Some("it is not an absolute path. Give a path that begins with /".into());
     }
     let path = directory.join(VERSION_FOLDER);
-    if mount_of(&path).is_ok_and(|(_, kind)| kind == "fuse.cfs") {
+    if mount_of(&path).is_ok_and(|(_, kind)| kind == "fuse.cfs" || kind == "fuseblk.cfs") {
         return Some("it lies on a mount of cfs. Choose a directory on a local disk".into());
     }
     let real = nearest_existing(&path).ok()?;

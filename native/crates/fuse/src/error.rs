@@ -20,6 +20,10 @@ impl FuseError {
         Self::new(last_errno(), what)
     }
 
+    pub fn of(error: &io::Error, what: impl fmt::Display) -> Self {
+        Self::new(error.raw_os_error().unwrap_or(libc::EIO), what)
+    }
+
     /// A failure told in words by another program.
     pub fn told(errno: i32, message: String) -> Self {
         Self { errno, message }

@@ -3,6 +3,7 @@
 //! Mechanism only: which operations exist and what they mean is decided in TypeScript. Everything here is a system call, a
 //! buffer, or an error with its errno. No Node-API, so that `cargo test` covers it.
 
+mod block_device;
 mod device;
 mod error;
 mod follower;

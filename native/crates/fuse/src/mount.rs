@@ -6,8 +6,9 @@
 //! These calls block: mount and umount may resolve paths, and write pages back, through a file system that this very process
 //! serves. They must run off the thread that answers requests.
 
+use crate::block_device::{checked, on_own_thread, with_device_at};
 use crate::error::{FuseError, last_errno};
-use std::ffi::CString;
+use std::ffi::{CStr, CString};
 use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -30,6 +31,8 @@ pub struct MountOptions {
     pub mountpoint: String,
     /// The part after "fuse." of the type in /proc/mounts; empty for plain "fuse".
     pub subtype: String,
+    /// The type is "fuseblk" and not "fuse". The helper ignores this.
+    pub has_block_device: bool,
     pub read_only: bool,
     pub allow_other: bool,
     pub default_permissions: bool,
@@ -111,15 +114,17 @@ fn mount_directly(options: &MountOptions) -> Result<OwnedFd, FuseError> {
     let fd = unsafe { OwnedFd::from_raw_fd(fd) };
     let source = c_string(&options.source, "source")?;
     let target = c_string(&options.mountpoint, "mountpoint")?;
-    let kind = if options.subtype.is_empty() { "fuse".to_owned() } else { format!("fuse.{}", options.subtype) };
+    let base = if options.has_block_device { "fuseblk" } else { "fuse" };
+    let kind = if options.subtype.is_empty() { base.to_owned() } else { format!("{base}.{}", options.subtype) };
     let kind = c_string(&kind, "subtype")?;
     let flags = mount_flags(options)?;
     let data = c_string(&kernel_options(options, fd.as_raw_fd()), "options")?;
-    // SAFETY: all four are C strings that outlive the call.
-    let result = unsafe { libc::mount(source.as_ptr(), target.as_ptr(), kind.as_ptr(), flags, data.as_ptr().cast()) };
-    if result != 0 {
-        return Err(FuseError::last(format_args!("mount {} on {}", options.source, options.mountpoint)));
-    }
+    let mount = |target: &CStr| {
+        // SAFETY: all four are C strings that outlive the call.
+        checked(unsafe { libc::mount(source.as_ptr(), target.as_ptr(), kind.as_ptr(), flags, data.as_ptr().cast()) }).map(drop)
+    };
+    let result = if options.has_block_device { with_device_at(&options.source, &target, mount) } else { mount(&target) };
+    result.map_err(|error| FuseError::of(&error, format_args!("mount {} on {}", options.source, options.mountpoint)))?;
     Ok(fd)
 }
 
@@ -133,6 +138,10 @@ fn kernel_options(options: &MountOptions, fd: RawFd) -> String {
     }
     if options.max_read != 0 {
         data.push_str(&format!(",max_read={}", options.max_read));
+    }
+    if options.has_block_device {
+        // SAFETY: the call takes no pointers. A mount of type fuse has this block size too.
+        data.push_str(&format!(",blksize={}", unsafe { libc::sysconf(libc::_SC_PAGESIZE) }));
     }
     data
 }
@@ -200,7 +209,7 @@ fn mount_by_helper(options: &MountOptions) -> Result<OwnedFd, FuseError> {
     // Without our copy of its end, a helper that dies early ends the wait below.
     drop(theirs);
     let received = receive_fd(&ours);
-    let output = child.wait_with_output().map_err(|error| FuseError::new(error.raw_os_error().unwrap_or(libc::EIO), HELPER))?;
+    let output = child.wait_with_output().map_err(|error| FuseError::of(&error, HELPER))?;
     match received {
         Ok(fd) if output.status.success() => Ok(fd),
         _ => Err(helper_failed(&options.mountpoint, &output.stderr)),
@@ -216,11 +225,16 @@ fn unmount_directly(options: &UnmountOptions) -> Result<(), FuseError> {
     if options.force {
         flags |= libc::MNT_FORCE;
     }
-    // SAFETY: the target is a C string that outlives the call.
-    if unsafe { libc::umount2(target.as_ptr(), flags) } != 0 {
-        return Err(FuseError::last(format_args!("unmount {}", options.mountpoint)));
-    }
-    Ok(())
+    // No signal ends the wait for the answer to DESTROY. If this process serves the mount and is
+    // killed meanwhile, the waiting thread must not keep /dev/fuse open.
+    let result = on_own_thread(|| {
+        // SAFETY: only this thread loses its descriptors, and it uses none of them. Kernels that
+        // lack the call get no mount with a block device.
+        unsafe { libc::syscall(libc::SYS_close_range, 0, u32::MAX, libc::CLOSE_RANGE_UNSHARE) };
+        // SAFETY: the target is a C string that outlives the call.
+        checked(unsafe { libc::umount2(target.as_ptr(), flags) }).map(drop)
+    });
+    result.map_err(|error| FuseError::of(&error, format_args!("unmount {}", options.mountpoint)))
 }
 
 fn unmount_by_helper(options: &UnmountOptions) -> Result<(), FuseError> {
@@ -235,8 +249,7 @@ fn unmount_by_helper(options: &UnmountOptions) -> Result<(), FuseError> {
 }
 
 fn helper_missing(error: &std::io::Error) -> FuseError {
-    let errno = error.raw_os_error().unwrap_or(libc::EIO);
-    FuseError::new(errno, format_args!("run {HELPER} (install fuse3, or mount as root)"))
+    FuseError::of(error, format_args!("run {HELPER} (install fuse3, or mount as root)"))
 }
 
 /// The helper has no errno for us; its own words are the cause.
@@ -309,6 +322,7 @@ mod tests {
             source: "cfs".into(),
             mountpoint: mountpoint.into(),
             subtype: "cfs".into(),
+            has_block_device: false,
             read_only: true,
             allow_other: true,
             default_permissions: true,
