@@ -67,6 +67,7 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "power keepTheMatchOfWhoForgot": 2,
   "power neverUnsure": 6,
   "power onlyALoneCopyIsUnsure": 28,
+  "power publishAtOnce": 5,
   "power waitForEver": 3,
   "power waitTooShort": 6,
   "raft changeBeforeTheTermHasCommitted": 18,

@@ -213,7 +213,7 @@ export class PartialState implements State {
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     if (this.isShared(parent)) this.#setShared(parent, name, dirent);
     else this.#names.set(parent, name, dirent, this.stampSeq);
-    const child = dirent?.kind === "file" ? this.#inodes.peek(dirent.ino) : undefined;
+    const child = dirent === null || dirent.kind === "directory" ? undefined : this.#inodes.peek(dirent.ino);
     if (child === undefined) return;
     child.parent = parent;
     child.cookie = 0;

@@ -11,8 +11,8 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { Basis } from "../ports/basis.ts";
 import type { ParkedChange } from "../ports/remote.ts";
-import { ClosedBelow } from "./closed-below.ts";
-import type { CachedTree } from "./closed-below.ts";
+import { ChangesBelow } from "./changes-below.ts";
+import type { CachedTree } from "./changes-below.ts";
 import { Latest } from "./latest.ts";
 import type { ShardUses } from "./shard-uses.ts";
 
@@ -28,14 +28,14 @@ export class CrashOrder {
   #renames = new Latest();
   /** The last commands of closed files: by the shard of their directory, then by their own. */
   readonly #spread: Map<number, Map<number, number>> = new Map();
-  #below: ClosedBelow;
+  #below: ChangesBelow;
 
   constructor(durability: Durability, uses: ShardUses, tree: CachedTree, shardCount: number) {
     this.#durability = durability;
     this.#uses = uses;
     this.#tree = tree;
     this.#shardCount = shardCount;
-    this.#below = new ClosedBelow(durability, tree, shardCount);
+    this.#below = new ChangesBelow(durability, tree, shardCount);
   }
 
   /**
@@ -96,7 +96,7 @@ export class CrashOrder {
     if (this.#epoch === this.#durability.epoch) return;
     this.#epoch = this.#durability.epoch;
     [this.#changes, this.#appends, this.#renames] = [new Latest(), new Latest(), new Latest()];
-    this.#below = new ClosedBelow(this.#durability, this.#tree, this.#shardCount);
+    this.#below = new ChangesBelow(this.#durability, this.#tree, this.#shardCount);
     this.#spread.clear();
   }
 }

@@ -4,9 +4,10 @@
  *
  * Promises: each synced write stays; a server that has a sound drive starts; no logs contradict
  * each other; the cluster goes on by itself, at once if each server has started or reported its
- * damage, and otherwise after five minutes.
+ * damage, and otherwise after five minutes. A tree that a job has published is whole.
  */
 import { absenceMs, doubtOwnLog } from "@cfs/cluster";
+import { shardOf } from "@cfs/namespace";
 import { Raft } from "raft-ts";
 import { rulesWithBug } from "raft-ts/testing";
 import { coverageByWord, noteViolation, outcomeOf, simulationOf } from "../family.ts";
@@ -14,6 +15,7 @@ import type { Family } from "../family.ts";
 import { standardMountRules } from "../mount/mount-rules.ts";
 import type { MountRules } from "../mount/mount-rules.ts";
 import type { ServerNode } from "../mount/server-node.ts";
+import { Job } from "./job.ts";
 import { damages } from "./journal-ends.ts";
 import { Ledger } from "./ledger.ts";
 import { PowerSite } from "./power-site.ts";
@@ -42,6 +44,14 @@ const planted: Readonly<Record<string, Partial<MountRules>>> = {
   waitForEver: { neighbours: (one) => void (one.downMs = () => 0) },
   /** Nobody hears that a server has found damage. */
   waitForTheDamaged: { neighbours: ({ failed }) => void (failed.declare = nothing) },
+  /** A command does not wait for those of other shards that it must not outlast. */
+  publishAtOnce: {
+    session(session) {
+      const submit = session.submit.bind(session);
+      session.submit = (seq, command, payload, release, crossing, buffer, basis) =>
+        submit(seq, command, payload, release, crossing, buffer, basis);
+    },
+  },
 };
 
 class PowerRun {
@@ -60,7 +70,8 @@ class PowerRun {
     const { cluster, servers, random } = site;
     this.covered.add(`${servers.length} servers with ${site.driveCount} drives`);
     await cluster.start();
-    for (let round = random.between(1, 2), isWhole = true; round > 0 && isWhole; round--) {
+    let isWhole = true;
+    for (let round = random.between(1, 2); round > 0 && isWhole; round--) {
       await cluster.until(() => site.unwell);
       const victims = site.aim === "one server" ? [random.pick(servers)] : servers;
       const absent = await this.#damage(victims, await this.#writeUntilTheCut(victims));
@@ -75,6 +86,27 @@ class PowerRun {
       isWhole = absent.length + site.refused.size === 0;
       site.wiped.clear();
     }
+    if (isWhole && servers.length > 1) await this.#publishAtTheCut();
+  }
+
+  /** The server for the last change of the job is slow, and the power fails before it has that. */
+  async #publishAtTheCut(): Promise<void> {
+    const { site } = this;
+    const { cluster, servers, random } = site;
+    const job = new Job(random);
+    await cluster.until(() => site.unwell);
+    const mounted = await cluster.finish("no mount gets in", cluster.mount());
+    const shard = shardOf(await cluster.finish("the job waits", job.prepare(mounted)), site.shardCount);
+    const slow = cluster.servers.engine?.shards.team.ownerOf(shard);
+    if (random.chance(0.8)) servers.find(({ process }) => process.id === slow)?.process.pause();
+    job.publish(mounted).catch((reason: unknown) => cluster.sim.fail(reason));
+    await cluster.sim.run(cluster.sim.nowUs + random.below(300_000));
+    site.switchOff(servers);
+    mounted.node.crash();
+    this.faultCount++;
+    for (const server of servers) server.start();
+    const reader = await cluster.finish("no mount gets in", cluster.mount());
+    this.covered.add((await cluster.finish("the reads wait", job.check(reader))) ? "a tree was published" : "a tree was not published");
   }
 
   /** Returns the servers, those that the last commits have needed first. */

@@ -27,6 +27,7 @@ export class PowerSite {
   readonly servers: readonly ServerNode[];
   readonly random: SimRandom;
   readonly driveCount: number;
+  readonly shardCount: number;
   /** All of their drives were damaged, so they may refuse to start. */
   readonly wiped: Set<ServerNode> = new Set();
   /** They have refused, and stay off. */
@@ -42,6 +43,7 @@ export class PowerSite {
     const serverCount = aim === "found and unnoticed damage" ? 6 : random.pick(aim === undefined ? [1, 3, 3, 3, 6, 6] : [3, 3, 3, 6]);
     const driveCount = (this.driveCount = aim === "found and unnoticed damage" ? 1 : random.pick([1, 1, 2, 2, 3]));
     const placement = { shardCount: random.between(2, serverCount === 6 ? 7 : 3), isScattered: true };
+    this.shardCount = placement.shardCount;
     const sizes = { compactBytes: random.pick([16 << 10, 1 << 20]), logFileBytes: random.pick([256 << 10, 1 << 20]) };
     const plan = {
       ...drawMountPlan(sim.random.fork("plan")),
