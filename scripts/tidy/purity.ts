@@ -32,6 +32,7 @@ const waitingScans = new Set(
     "origins/unsent-state.ts",
     "trash/trash-state.ts",
     "rests/rest-state.ts",
+    "damage/damage-state.ts",
     "rests/parcel-regions.ts",
     "tier/tier-tasks.ts",
     "trees/tree-state.ts",

@@ -264,7 +264,7 @@ export class SegmentWork implements WorkView {
   lose(tenures: readonly Tenure[]): void {
     this.#parts.shards.dropEnded();
     for (const { number, shard } of tenures) {
-      for (const part of [this.packQueue, this.references, this.repairer]) part.drop(number);
+      for (const part of [this.packQueue, this.references, this.repairer.damage]) part.drop(number);
       this.mover.drop(shard);
     }
   }

@@ -10,6 +10,7 @@
 import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command, CountCommand } from "./commands.ts";
+import { changeDamage } from "./damage/damage-state.ts";
 import { changeFigures } from "./figures/figure-state.ts";
 import { changeLedger } from "./snapshots/ledger-state.ts";
 import { changeRests } from "./rests/rest-state.ts";
@@ -158,6 +159,8 @@ function applyServiceChange(state: State, command: Extract<Command, { readonly t
   switch (command.type) {
     case "changeSpreads":
       return changeSpreads(state, command);
+    case "changeDamage":
+      return changeDamage(state, command);
     case "changeFigures":
       return changeFigures(state, command);
     case "changeLedger":

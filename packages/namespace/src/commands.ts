@@ -8,6 +8,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ChangeLedger } from "./snapshots/ledger-format.ts";
+import type { ChangeDamage } from "./damage/damage-format.ts";
 import type { ChangeFigures } from "./figures/figure-format.ts";
 import type { ChangeRests } from "./rests/rest-format.ts";
 import type { ChangeSpreads } from "./spreads/spreads.ts";
@@ -468,6 +469,7 @@ export type Command =
   | ChangeSpreads
   | ChangeRests
   | ChangeFigures
+  | ChangeDamage
   | ChangeLedger
   | ChangeScreening
   | CompareReplicas

@@ -48,6 +48,8 @@ export { isSourceAt, reservedSource, shiftSource } from "./content/extents.ts";
 export { gradeCount, smallList, wasteListsOf } from "./content/waste-lists.ts";
 export type { WasteEntry } from "./content/waste-lists.ts";
 export { checkQueues } from "./check/check-queues.ts";
+export { contradictionsMax, damageChangesMax } from "./damage/damage-format.ts";
+export type { DamageChange, UnrepairedFragment } from "./damage/damage-format.ts";
 export { figuresRange } from "./figures/figure-state.ts";
 export { checkDerived } from "./derived/check-derived.ts";
 export type { DerivedFinding } from "./derived/check-derived.ts";

@@ -148,6 +148,8 @@ export const rulesWithOrigins: number = 12;
  * not.
  */
 export const rulesWithDevices: number = 12;
+/** The first version in which a shard stores the damage that could not be repaired. */
+export const rulesWithStoredDamage: number = 13;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -153,10 +153,10 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     const staying = isDone
       ? undefined
       : (await insistOnRepeatable(() => admin.driveList())).drives.find(({ driveId }) => driveId === old?.driveId);
-    const { protection, reencode, layout } = detailsOf(await insistOnRepeatable(() => admin.status()));
+    const { protection, reencode, layout, repair } = detailsOf(await insistOnRepeatable(() => admin.status()));
     const isRedundant =
       !(protection.isCurrent && protection.degradedBytes > 0) && (reencode.waiting === 0 || protection.drives >= (layout?.m ?? 0));
-    const end = replaceEnd({ isBack, isDone, isRedundant, staying, wait: flags.wait });
+    const end = replaceEnd({ isBack, isDone, isRedundant, isDamaged: repair.problems.length > 0, staying, wait: flags.wait });
     ui.result({ drive, fragments, isBack, isDone: flags.wait && isDone }, () => {
       ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${end}`);
       if (staying === undefined) return;
@@ -173,14 +173,17 @@ interface ReplaceEnd {
   readonly isDone: boolean;
   /** False: data was written to too few drives meanwhile, or another drive is missing. */
   readonly isRedundant: boolean;
+  /** Some data could not be repaired. */
+  readonly isDamaged: boolean;
   /** The old drive, if the cluster keeps it because data depends on it. */
   readonly staying: Drive | undefined;
   readonly wait: boolean;
 }
 
-function replaceEnd({ isBack, isDone, isRedundant, staying, wait }: ReplaceEnd): string {
+function replaceEnd({ isBack, isDone, isRedundant, isDamaged, staying, wait }: ReplaceEnd): string {
   if (isBack) return "is the same drive as before and is in service again; the server repairs what it missed";
   if (!wait) return "gets the data of the old drive; keep the old disk until that has ended; see: cfs admin status";
+  if (isDone && isDamaged) return "has replaced the old drive, but some file data is damaged; see: cfs admin status";
   if (isDone && !isRedundant) return "has replaced the old drive, but other data still lacks redundancy; see: cfs admin status";
   if (isDone) return "has replaced the old drive; all data is redundant again";
   if (staying === undefined) return "has replaced the old drive, but some data is not rebuilt yet; see: cfs admin status";

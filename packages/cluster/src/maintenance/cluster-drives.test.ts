@@ -10,6 +10,7 @@ test.each([
   [{ unreadableBytes: 0, doubtfulBytes: 0 }, "removed"],
   [{ unreadableBytes: 1, doubtfulBytes: 0 }, "draining"],
   [{ unreadableBytes: 0, doubtfulBytes: 1 }, "draining"],
+  [{ unreadableBytes: 0, doubtfulBytes: 0, problemCount: 1 }, "draining"],
 ])("with %o, a missing drive that is replaced is %s", async (risks, wanted) => {
   const [missing, added] = [0, 1].map((index) => ({ index, id: `${index}`.repeat(32), node: 1, state: "ok" }));
   const census = { ...risks, loadOf: () => ({ fragments: 1, bytes: 1 }) };
@@ -17,7 +18,7 @@ test.each([
     engine: {
       table: { records: [missing, added], nodes: [], follow: nothing },
       segments: { isHere: (index: number) => index === added.index },
-      overview: { census, current: () => census },
+      overview: { census, current: () => census, damage: { problemCount: 0, ...risks } },
       capacity: { report: { drives: [] }, refresh: nothing },
     },
     self: 1,

@@ -259,9 +259,10 @@ export class ClusterDrives {
     if (!members.some((one) => one !== member && one.node === member.node && takesData(one)))
       throw new CfsError("INVALID", `the server of ${name} has no other healthy drive; add another first: cfs admin drive add DIR`);
     const isHere = engine.segments.isHere(member.index);
-    if (force && isHere && (census.tolerance?.drives ?? 1) < 1)
+    const { problemCount } = engine.overview.damage;
+    if (force && isHere && ((census.tolerance?.drives ?? 1) < 1 || problemCount > 0))
       throw new CfsError("INVALID", `${name} may hold the only copy of data; remove it without --force`);
-    if (!force && !isHere) mustBeReadable(census, name, `cfs admin drive remove --force ${word}`);
+    if (!force && !isHere) mustBeReadable(census, problemCount, name, `cfs admin drive remove --force ${word}`);
     const facts = { table: engine.segments.table, census, spaces: engine.capacity.report.drives };
     const why = force || !takesData(member) ? null : whyNeeded(facts, ({ index }) => index === member.index);
     if (why !== null) {
@@ -301,7 +302,8 @@ export class ClusterDrives {
       const { unreadableBytes, doubtfulBytes } = await engine.overview.current();
       const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
       // A lost drive that data may depend on stays in the table, so that it can come back.
-      await this.#leave(member, "replace", isLost && unreadableBytes + doubtfulBytes === 0);
+      const mayBeNeeded = unreadableBytes + doubtfulBytes > 0 || engine.overview.damage.problemCount > 0;
+      await this.#leave(member, "replace", isLost && !mayBeNeeded);
       return added;
     });
   }

@@ -212,7 +212,13 @@ export class ClusterNodes {
         throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
           details: { next: `drain it first: cfs admin node drain ${number}` },
         });
-      if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
+      if (!force)
+        mustBeReadable(
+          census,
+          this.#parts.engine.overview.damage.problemCount,
+          `server ${number}`,
+          `cfs admin node remove --force ${number}`,
+        );
     }
   }
 

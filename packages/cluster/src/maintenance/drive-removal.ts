@@ -68,7 +68,11 @@ function whyCodesNeed(census: Census, staying: readonly FreeDrive[], spareBytes:
 }
 
 /** What was removed can never come back. So nothing lost is removed while data may depend on it. */
-export function mustBeReadable({ unreadableBytes, doubtfulBytes }: Census, what: string, forced: string): void {
+export function mustBeReadable({ unreadableBytes, doubtfulBytes }: Census, damagedCount: number, what: string, forced: string): void {
+  if (unreadableBytes === 0 && damagedCount > 0)
+    throw new CfsError("INVALID", `some damaged file data could not be repaired, and ${what} may have what it needs`, {
+      details: { next: `bring it back, delete the files that cfs admin scrub names, or accept a loss: ${forced}` },
+    });
   if (unreadableBytes === 0 && doubtfulBytes > 0)
     throw new CfsError("INVALID", `so many drives are missing that some file data may need ${what}`, {
       details: { next: `bring it back, wait for the rebuild, or accept a loss: ${forced}` },

@@ -66,6 +66,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
   const isItself = isDrive && path.value === drive.path;
   const { data: status } = useStatus();
   const { unreadableBytes = 0, doubtfulBytes = 0 } = (status && detailsOf(status).protection) ?? {};
+  const isDamaged = status?.verdict?.reasons.some(({ code }) => code === "repair-failed") === true;
   const effect = isItself ? (
     <Refused why="this is the drive itself" next="choose another directory" />
   ) : (
@@ -78,6 +79,7 @@ function ReplaceForm(props: DriveProps): JSX.Element {
       <OldDisks driveId={drive.driveId} />
       {isDrive && <p>This directory is a drive already, so the server has one drive less afterwards.</p>}
       {unreadableBytes === 0 && doubtfulBytes > 0 && <p>Some file data may need the missing drives, so keep the old one.</p>}
+      {isDamaged && <p>Some damaged file data could not be repaired. A new drive does not bring it back, so keep the old one.</p>}
       {unreadableBytes > 0 && (
         <p>{formatBytes(unreadableBytes)} of file data cannot be read now. A new drive does not bring them back, so keep the old one.</p>
       )}

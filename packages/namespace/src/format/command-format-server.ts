@@ -6,6 +6,7 @@
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, IntendTruncate, Publish, Relocate, WriteSegment } from "../commands.ts";
 import { readChangeLedger, writeChangeLedger } from "../snapshots/ledger-format.ts";
+import { readChangeDamage, writeChangeDamage } from "../damage/damage-format.ts";
 import { readChangeFigures, writeChangeFigures } from "../figures/figure-format.ts";
 import { readChangeRests, writeChangeRests } from "../rests/rest-format.ts";
 import { readChangeSpreads, writeChangeSpreads } from "../spreads/spreads.ts";
@@ -83,6 +84,7 @@ const typeNumbers = {
   changeRests: 111,
   changeFigures: 125,
   changeLedger: 126,
+  changeDamage: 127,
   changeScreening: 120,
   setScrub: 80,
   compareReplicas: 81,
@@ -255,6 +257,8 @@ function writeServiceChange(writer: ByteWriter, command: ServiceChange): void {
       return writeChangeTier(writer, command);
     case "changeSpreads":
       return writeChangeSpreads(writer, command);
+    case "changeDamage":
+      return writeChangeDamage(writer, command);
     case "changeFigures":
       return writeChangeFigures(writer, command);
     case "changeLedger":
@@ -290,6 +294,8 @@ function readServiceChange(reader: ByteReader, type: number): ServiceChange | nu
       return readChangeTier(reader);
     case typeNumbers.changeSpreads:
       return readChangeSpreads(reader);
+    case typeNumbers.changeDamage:
+      return readChangeDamage(reader);
     case typeNumbers.changeFigures:
       return readChangeFigures(reader);
     case typeNumbers.changeLedger:

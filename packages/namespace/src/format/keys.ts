@@ -41,7 +41,7 @@
  *     R|2                  first pass for references      R|3            bytes of zombies
  *     R|4|run8             parcels with data of a run     v|1|kind1      result of a count
  *     v|2 to v|5           snapshots/ledger-format.ts     v|6, v|7       figures/move-log.ts
- *     v|8                  keep/cache-changes.ts
+ *     v|8                  keep/cache-changes.ts          v|9, v|10      damage/damage-state.ts
  *     o|0, o|1|id8         origins: settings, sums        o|2, o|3 + id8|n8  fills, skipped keys
  *     b                    salt for segments without a stamp
  *

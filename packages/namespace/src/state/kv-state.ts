@@ -13,6 +13,8 @@ import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
 import type { ShardScrub } from "../content/scrub-progress.ts";
+import { contradictionsMax } from "../damage/damage-format.ts";
+import { DamageState } from "../damage/damage-state.ts";
 import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { DerivedState } from "../derived/derived-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
@@ -61,16 +63,13 @@ import { OriginState } from "../origins/origin-state.ts";
 
 type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
 
-/** Damage that is remembered, one by one. */
-const damageMax = 100;
-
 const isCharged = (inode: Inode): boolean => inode.tree !== undefined || inode.isOwnerCharged === true;
 const sameBytes = (bytes: Uint8Array): Uint8Array => bytes;
 
 export class KvState implements State, ContentState {
   readonly content: ContentState = this;
   readonly windows: ScanWindows = new ScanWindows();
-  /** Contradictions that commands have met since the start or the last check that found none. */
+  /** Contradictions that commands have met since the last check that found none. */
   readonly damage: Set<string> = new Set();
   /** Hears of each of them once. */
   onDamage: ((what: string) => void) | null = null;
@@ -94,6 +93,7 @@ export class KvState implements State, ContentState {
   readonly prefetcher: Prefetcher;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly storedDamage: DamageState;
   readonly moves: MoveLog;
   readonly cacheCounters: CacheCounters;
   readonly ledger: LedgerState;
@@ -119,6 +119,7 @@ export class KvState implements State, ContentState {
     this.ledger = new LedgerState({ kv, windows: this.windows }, max.others);
     this.versions = new Versions({ kv, ledger: this.ledger, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     const parts = { kv, windows: this.windows, state: this };
+    this.storedDamage = new DamageState(parts);
     this.keep = new KeepState(parts);
     this.origins = new OriginState(parts);
     this.trash = new TrashState(parts, max.others);
@@ -135,7 +136,7 @@ export class KvState implements State, ContentState {
     this.quotas = new QuotaState(parts, max.others);
     const features = [
       [this.quotas, this.trees, this.dedupe, this.references, this.versions, this.keep, this.trash, this.rests],
-      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks, this.origins],
+      [this.figures, this.ledger, this.moves, this.cacheCounters, this.loggedParcels, this.tierTasks, this.origins, this.storedDamage],
     ].flat();
     // Derived keys come first, because they read the segments that are still dirty.
     this.#caches = [this.derived, ...features.flatMap(({ caches }) => caches), this.feed, ...Object.values(records)];
@@ -486,7 +487,7 @@ export class KvState implements State, ContentState {
   }
 
   noteDamage(what: string): void {
-    if (this.damage.size >= damageMax || this.damage.has(what)) return;
+    if (this.damage.size >= contradictionsMax || this.damage.has(what)) return;
     this.damage.add(what);
     this.onDamage?.(what);
   }

@@ -12,6 +12,7 @@ import type { ShardScrub } from "../content/scrub-progress.ts";
 import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { DerivedState } from "../derived/derived-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
+import type { DamageState } from "../damage/damage-state.ts";
 import type { FigureState } from "../figures/figure-state.ts";
 import type { MoveLog } from "../figures/move-log.ts";
 import type { CacheCounters } from "../keep/cache-changes.ts";
@@ -124,6 +125,7 @@ export interface ContentState {
   readonly feed: FeedState;
   readonly rests: RestState;
   readonly figures: FigureState;
+  readonly storedDamage: DamageState;
   readonly moves: MoveLog;
   readonly cacheCounters: CacheCounters;
   readonly ledger: LedgerState;
@@ -190,7 +192,7 @@ export interface ContentState {
   setAuditLine(node: string, seq: number, line: string | null): void;
   /** Sets or removes a record that only the tier reads: its settings, or a restored payload. */
   setTierRecord(key: KvKey, value: Uint8Array | null): void;
-  /** A record was found to contradict another. Told to people; no part of the state. */
+  /** A record was found to contradict another. For people. The leader stores it later. */
   noteDamage(what: string): void;
 }
 

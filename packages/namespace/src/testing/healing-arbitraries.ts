@@ -31,6 +31,11 @@ export function healingCommands(
       basis: fc.array(safe),
       amounts: fc.array(safe),
     }),
+    fc.record({
+      type: fc.constant("changeDamage" as const),
+      fragments: fc.array(fc.record({ segment: ids, fragment: fc.nat(255), reason: fc.option(fc.string(), { nil: null }) })),
+      contradictions: fc.option(fc.array(fc.string()), { nil: null }),
+    }),
     fc.record({ type: fc.constant("changeSpreads" as const), topology: fc.option(topologies, { nil: null }), segments: fc.array(ids) }),
     fc.record({
       type: fc.constant("changeRests" as const),

@@ -49,7 +49,7 @@ export function healthFacts(sources: FactSources): HealthFacts {
   const { drives, leftDrives } = drivesWithDisks(parts);
   const { stateCopies, stateCopiesWanted } = upkeep.ownReport.now;
   const { report } = engine.capacity;
-  const { counts, summaries } = engine.overview;
+  const { counts, summaries, damage } = engine.overview;
   const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === engine.table.records[index]?.id) ?? null;
   const fileSystems = fileSystemsOf(report.drives, drives);
   return {
@@ -92,8 +92,9 @@ export function healthFacts(sources: FactSources): HealthFacts {
     repairQueued: counts.repairQueued,
     reencodeWaiting: counts.reencodeWaiting,
     unplacedFragments: engine.overview.census.unplacedFragments,
-    repairProblems: summaries.flatMap(({ problems }) => problems).map(repairLine),
-    damage: summaries.flatMap(({ contradictions }) => contradictions),
+    repairProblems: damage.problems.map(repairLine),
+    repairProblemCount: damage.problemCount,
+    damage: damage.contradictions,
     stateCopies,
     stateCopiesWanted,
     availableBytes: engine.capacity.availableBytes,

@@ -84,6 +84,8 @@ export interface HealthFacts extends ClusterFacts, WorkerFacts, Pick<CauseFacts,
   /** Lost fragments that no drive has space for. */
   readonly unplacedFragments: number;
   readonly repairProblems: readonly string[];
+  /** With those that are not listed. */
+  readonly repairProblemCount?: number;
   /** What the state was found to contradict itself in. */
   readonly damage: readonly string[];
   /** Copies of the state, and how many there should be. */
@@ -181,7 +183,7 @@ function criticalOf(facts: HealthFacts): Reason[] {
     const advice = `remove files of other programs, or ${second}; if df shows more space, inodes are lacking: df -i`;
     found.push(reason("reserve-used", text, { subject: path, advice }));
   }
-  found.push(...ofLines("repair-failed", facts.repairProblems, "more pieces of file data could not be repaired"));
+  found.push(...repairReasons(facts));
   for (const { node, text, ...next } of differenceTexts(facts.differingReplicas ?? []))
     found.push(reason("replica-differs", text, { subject: node, ...next }));
   if (facts.damage.length > 0) {
@@ -190,6 +192,14 @@ function criticalOf(facts: HealthFacts): Reason[] {
     found.push(...ofLines("state-damaged", facts.damage, "more contradictions"));
   }
   return found;
+}
+
+/** A server that has just got a shard knows only how many there are. */
+function repairReasons({ repairProblems, repairProblemCount = repairProblems.length }: HealthFacts): Reason[] {
+  const shown = repairProblems.slice(0, problemsShown).map((line) => reasonOfLine("repair-failed", line));
+  const more = repairProblemCount - shown.length;
+  const pieces = shown.length > 0 ? `${more} more pieces` : counted(more, "piece", "pieces");
+  return more > 0 ? [...shown, reason("repair-failed", `${pieces} of file data could not be repaired`)] : shown;
 }
 
 function ofLines(code: ReasonCode, lines: readonly string[], rest: string): Reason[] {

@@ -207,9 +207,9 @@ export class NodeStatus {
     const { engine, nodes, keeper } = this.#parts;
     const { census, isCurrent } = engine.overview;
     const { unreadableBytes, doubtfulBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
-    // Nobody knows what the data of a dark shard survives.
-    const { isWhole } = engine.shards.team;
-    const data = isWhole ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
+    // Nobody knows what the data of a dark shard survives. The census counts damaged fragments too.
+    const isKnown = engine.shards.team.isWhole && engine.overview.damage.problemCount === 0;
+    const data = isKnown ? engine.outlook.toleranceOf(census) : { drives: 0, nodes: 0, domains: 0 };
     const isAlone = engine.table.nodes.filter(({ state }) => state !== "removed").length === 1;
     const exposedLogBytes = !isAlone && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 || !nodes.areVotersKnown ? { nodes: 0, domains: 0 } : nodes.spareVoters;
@@ -237,7 +237,7 @@ export class NodeStatus {
     const { shards, segments } = engine;
     const { usage, counts, summaries } = engine.overview;
     const { repairQueued: queued, repaired, repairedBytes } = counts;
-    const problems = summaries.flatMap((summary) => summary.problems);
+    const { problems } = engine.overview.damage;
     return {
       ...(this.tier === null ? {} : { tier: this.tier }),
       ...(this.#dark.details !== null && { dark: this.#dark.details }),

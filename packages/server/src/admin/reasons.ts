@@ -134,7 +134,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "no-drive": { level: "critical", page: fails, command: drives, story: lasting("drives take new data again") },
   "space-full": { level: "critical", page: full, command: add, story: { ...lasting("the drives have space again"), holdMs: 2_000 } },
   "reserve-used": { level: "critical", page: full, command: drives, story: lasting("% has its reserve again") },
-  "repair-failed": { level: "critical", page: check, command: scrub, story: lasting("no repair fails any more") },
+  "repair-failed": { level: "critical", page: check, command: scrub, story: lasting("the damaged file data is repaired or deleted") },
   "state-damaged": { level: "critical", page: check, command: "cfs fsck --repair", story: lasting("no contradiction in the state is known any more") },
   "replica-differs": { level: "critical", page: "servers.md#the-metadata-of-a-server-differs", command: scrub, story: sudden("no metadata of server % is known to differ any more") },
   "no-coordinator": { level: "warning", page: down, command: nodes },

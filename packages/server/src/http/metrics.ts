@@ -248,7 +248,7 @@ export class Metrics {
     this.#set.counter("cfs_repaired_fragments_total", "Fragments that were rebuilt or moved", () => repairer.repaired);
     this.#set.counter("cfs_repaired_bytes_total", "Bytes of fragments that were rebuilt or moved", () => repairer.repairedBytes);
     this.#set.gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);
-    this.#set.gauge("cfs_repair_problems_fragments", "Fragments that could not be repaired", () => repairer.progress.problems.length);
+    this.#set.gauge("cfs_repair_problems_fragments", "Fragments that could not be repaired", () => repairer.progress.problemCount);
     this.#set.gauge("cfs_unplaced_fragments", "Lost fragments that no drive has space for", () => healer.census.unplacedFragments);
     this.#set.gauge("cfs_state_contradictions", "Records that were found to contradict others", () =>
       this.#engine.shards.list.reduce((sum, { state }) => sum + state.damage.size, 0),

@@ -13,6 +13,7 @@ import type { MoverFigures } from "../../upkeep/classes/mover.ts";
 import type { DriveTable } from "../../io/placement/drive-table.ts";
 import { Census } from "../../upkeep/repair/census.ts";
 import type { Healer } from "../../upkeep/repair/healer.ts";
+import type { RepairProblem } from "../../upkeep/repair/repairer.ts";
 import { sumOf } from "../../shards/shards.ts";
 import type { Shards } from "../../shards/shards.ts";
 import type { Called, Team } from "../../shards/team.ts";
@@ -31,6 +32,14 @@ export interface OverviewParts {
   readonly reserved: ReservedSpace;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+/** What could not be repaired. */
+export interface DamageFigures {
+  readonly problemCount: number;
+  /** The first of them. */
+  readonly problems: readonly RepairProblem[];
+  readonly contradictions: readonly string[];
 }
 
 interface News {
@@ -62,6 +71,7 @@ export class Overview {
   readonly #summaries = new Map<number, Summary>();
   /** By node: the rounds until it counts its leases again. */
   readonly #leaseWaits = new Map<number, number>();
+  #damage: DamageFigures = { problemCount: 0, problems: [], contradictions: [] };
   readonly #jointHealing = new JointHealing();
   readonly #rounds: Periodic;
   /** The nodes that move data, at least one. They share the rate of a rebuild. */
@@ -200,6 +210,20 @@ export class Overview {
 
   get counts(): Counts {
     return sumOf(this.summaries.map(({ counts }) => counts));
+  }
+
+  /** While shards move, some are in no report. Damage must not seem to have ended then. */
+  get damage(): DamageFigures {
+    const { summaries } = this;
+    const now = {
+      problemCount: summaries.reduce((sum, { problems, problemCount = problems.length }) => sum + problemCount, 0),
+      problems: summaries.flatMap(({ problems }) => problems),
+      contradictions: summaries.flatMap(({ contradictions }) => contradictions),
+    };
+    const sizeOf = ({ problemCount, contradictions }: DamageFigures): number => problemCount + contradictions.length;
+    const hasAll = !this.#team.isOver && this.#team.others.every((node) => this.#summaries.has(node));
+    if (hasAll || sizeOf(now) >= sizeOf(this.#damage)) this.#damage = now;
+    return this.#damage;
   }
 
   get mover(): NonNullable<Summary["mover"]> {

@@ -25,7 +25,7 @@ export interface SummaryParts {
   readonly table: DriveTable;
   readonly work: {
     readonly healer: Pick<Healer, "census" | "isCurrent" | "progress" | "emptyAmong">;
-    readonly repairer: Pick<Repairer, "isBalancing" | "progress">;
+    readonly repairer: Pick<Repairer, "isBalancing" | "progress" | "damage">;
     readonly compactor: Pick<Compactor, "narrow" | "hasSpace" | "segmentsCompacted" | "bytesReencoded">;
     readonly reclaimer: Pick<Reclaimer, "deadSegments" | "segmentsDropped">;
     readonly packer: Pick<Packer, "segmentsPacked">;
@@ -81,7 +81,10 @@ export interface Summary {
   /** The node stores nothing more on these drives, and its shards have nothing there. */
   readonly emptyDrives: readonly number[];
   readonly slowDrives: readonly number[];
+  /** The first of them. */
   readonly problems: readonly RepairProblem[];
+  /** An older release does not report it. */
+  readonly problemCount?: number;
   /** An older release has no trash. */
   readonly trash?: TrashSums & { readonly earlyBytes: number };
   /** An older release has no retention, or does not say which file is overdue. */
@@ -124,6 +127,7 @@ export function summaryOf(parts: SummaryParts, countsLeases = true): Summary {
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes + parts.trash.excess.earlyBytes },
     retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec, overdueIno: parts.keep.defaults.overdueIno },
     problems: repairer.progress.problems.slice(0, problemsMax),
+    problemCount: repairer.damage.count,
     mover: { ...parts.work.mover.figures, progress: parts.work.mover.progress },
     scrub: scrubber.figures,
     differingReplicas: parts.work.comparer.differing,

@@ -43,7 +43,7 @@ interface ShardCalls {
   repairMissing(): Promise<number>;
   repaired(): Promise<readonly RepairProblem[]>;
   commit(shard: number, command: Uint8Array, refusal: string): Promise<void>;
-  forgetDamage(): void;
+  forgetDamage(): Promise<void>;
 }
 
 const segmentsPerPage = 256;
@@ -83,7 +83,7 @@ export class AllShards {
         repairMissing: () => repairer.addMissing().catch(unlessDamaged),
         repaired: () => repairer.drain().then(() => repairer.progress.problems),
         commit: (shard, command, refusal) => shards.commit(shard, decodeCommand(command), refusal),
-        forgetDamage: () => shards.list.forEach(({ state }) => state.damage.clear()),
+        forgetDamage: () => repairer.damage.endContradictions(),
       },
       ["commit"],
     );

@@ -39,8 +39,7 @@ export class FragmentCheck {
     this.#parts = parts;
     this.#tally = tally;
     this.#options = options;
-    const problems = parts.engine.overview.summaries.flatMap((summary) => summary.problems);
-    this.#unrepaired = Map.groupBy(problems, ({ segment }) => segment);
+    this.#unrepaired = Map.groupBy(parts.engine.overview.damage.problems, ({ segment }) => segment);
   }
 
   async run(): Promise<void> {

@@ -28,7 +28,7 @@ import { SnapshotPaths } from "./snapshot-paths.ts";
 interface Overview {
   readonly usage: Usage;
   readonly counts: { readonly recordsRead: number };
-  readonly summaries: readonly { readonly problems: readonly RepairProblem[] }[];
+  readonly damage: { readonly problems: readonly RepairProblem[] };
 }
 
 export interface FsckParts {

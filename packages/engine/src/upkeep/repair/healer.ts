@@ -145,6 +145,7 @@ export class Healer {
   async tick(): Promise<void> {
     this.#noteChanges();
     this.#parts.unnamed.prune();
+    this.#parts.repairer.tick();
     const { coversMs, endedMs, tookMs } = this.#taken;
     const { store, repairer, finder, compactor, clock } = this.#parts;
     const mayBalance = clock.monotonicMs() >= this.#balancedMs + Math.max(strandedPause.ms, strandedPause.walks * tookMs);
@@ -212,11 +213,11 @@ export class Healer {
       logger.info("data has to move to other drives", { moveBytes, reencodeBytes });
       this.#work = { beganMs: nowMs, movedBytes: this.#movedBytes };
     }
-    const { queued, problems } = repairer.progress;
+    const { queued, problemCount } = repairer.progress;
     const isNew = this.#queued?.planner !== planner;
-    const isIdle = queued === 0 && (problems.length === 0 || nowMs >= (this.#queued?.atMs ?? 0) + retryMs);
+    const isIdle = queued === 0 && (problemCount === 0 || nowMs >= (this.#queued?.atMs ?? 0) + retryMs);
     if (isNew) this.#queued = { planner, atMs: nowMs };
-    if (isNew ? moveBytes + problems.length === 0 : moveBytes === 0 || !isIdle) return;
+    if (isNew ? moveBytes + problemCount === 0 : moveBytes === 0 || !isIdle) return;
     this.#queued = { planner, atMs: nowMs };
     this.#parts.startRepairs();
   }

@@ -35,7 +35,11 @@ async function repairAll(queueMax: number, onRepair?: (count: number, store: Seg
       segments: () => all,
       list: [],
       hasSegment: () => true,
-      ofSegment: () => ({ state: { segment: (id: number) => all[id] }, turn: (work: () => unknown) => work(), run: () => ({ errno: 0 }) }),
+      ofSegment: () => ({
+        state: { segment: (id: number) => all[id], storedDamage: { has: () => false } },
+        turn: (work: () => unknown) => work(),
+        run: () => ({ errno: 0 }),
+      }),
     },
     worker: () => ({ run: (work: () => unknown) => work() }),
     unnamed: { whilePlacing: (work: () => unknown) => work() },

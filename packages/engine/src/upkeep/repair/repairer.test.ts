@@ -110,7 +110,8 @@ test("a repair that was given up gets new attempts when a check asks for it", as
   await using bed = await EngineBed.start();
   const { repairer } = bed.work;
   await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
-  const { id } = (await bed.segments())[0] ?? expect.unreachable();
+  const { id, places } = (await bed.segments())[0] ?? expect.unreachable();
+  await bed.damage(places[0]!);
   using store = vi.spyOn(Containers.prototype, "store").mockRejectedValue(new CfsError("AGAIN", "planted"));
   repairer.add(id, 0);
   await repairer.drain();

@@ -4,8 +4,8 @@
  *
  * A repaired fragment is published by one `relocate` command that holds only when the segment still
  * names the old place; a segment that went away meanwhile is left alone and the new fragment freed.
- * A fragment that fails three times becomes a named problem and is not tried again until the drives
- * change or a check asks for it. The problem ends with the last file that uses its segment.
+ * A fragment that fails three times becomes known damage (known-damage.ts). It gets one more
+ * attempt with each search, when a check asks for it, and after a pause that grows to an hour.
  *
  * Invariant: no two fragments of a segment are repaired at once, or both would choose the one drive
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
@@ -13,8 +13,8 @@
  */
 import { assert, CfsError, pause, Serial, windowsOf } from "@cfs/core";
 import type { Budget, Clock, Logger, SegmentId } from "@cfs/core";
-import { isSamePlace, shardOfSegment, soundSegment } from "@cfs/namespace";
-import type { FragmentPlace, Segment } from "@cfs/namespace";
+import { isSamePlace, soundSegment } from "@cfs/namespace";
+import type { FragmentPlace, Segment, UnrepairedFragment } from "@cfs/namespace";
 import { lacksSpace } from "@cfs/storage";
 import type { Balance, SegmentStore } from "@cfs/storage";
 import type { Rates } from "../../io/rates.ts";
@@ -22,6 +22,7 @@ import type { Shards } from "../../shards/shards.ts";
 import type { Worker } from "../../shards/workers/worker.ts";
 import type { UnnamedSegments } from "../../io/write/unnamed-segments.ts";
 import type { Finder, Search } from "./finder.ts";
+import { isAbsence, KnownDamage } from "./known-damage.ts";
 import type { RateLimit } from "./rate-limit.ts";
 import { keyOf, RepairQueue, wholeRank } from "./repair-queue.ts";
 import type { RepairTask as Task } from "./repair-queue.ts";
@@ -29,9 +30,6 @@ import { allOn, spotChecksOf } from "./spot-checks.ts";
 import { excused } from "../../shards/workers/worker-guard.ts";
 
 const attemptsMax = 3;
-const problemsMax = 10_000;
-/** So many of the oldest problems are known to concern files. The status shows fewer. */
-const confirmedProblemsMax = 16;
 /** For all nodes that take fragments. */
 const [inParallelMin, inParallelMax] = [4, 256];
 /** On a hard disk, so many more wait for one sync. */
@@ -50,16 +48,14 @@ const spaceLookMs = 100;
 /** The reason of a problem that costs no file. */
 export const repairLacksSpace = "its drive has no space, and no other one can take it";
 
-export interface RepairProblem {
-  readonly segment: SegmentId;
-  readonly fragment: number;
-  readonly reason: string;
-}
+export type RepairProblem = UnrepairedFragment;
 
 export interface RepairProgress {
   readonly queued: number;
   readonly repaired: number;
   readonly repairedBytes: number;
+  readonly problemCount: number;
+  /** The first of them. */
   readonly problems: readonly RepairProblem[];
 }
 
@@ -84,7 +80,8 @@ export class Repairer {
   readonly #parts: RepairerParts;
   readonly #queue: RepairQueue;
   readonly #scans = new Serial();
-  readonly #problems = new Map<string, RepairProblem>();
+  readonly damage: KnownDamage;
+  #tidying: Promise<unknown> | null = null;
   /** The fragment of each segment that a worker has. */
   readonly #underWay = new Map<SegmentId, { readonly fragment: number; readonly beganMs: number }>();
   /** They wait for the end of any repair. */
@@ -105,34 +102,40 @@ export class Repairer {
   constructor(parts: RepairerParts, queueMax = 65_536) {
     this.#queue = new RepairQueue(queueMax);
     this.#parts = parts;
+    this.damage = new KnownDamage(parts);
     parts.store.onDamage = ({ segment, fragment, reason }) => {
-      // A drive or a node that is gone is dealt with as a whole.
-      if (reason.code !== "NO_DEVICE" && reason.code !== "UNREACHABLE") this.add(segment.id, fragment);
+      if (!isAbsence(reason)) this.add(segment.id, fragment);
     };
   }
 
   get progress(): RepairProgress {
-    this.#forgetUnused();
     return {
       queued: this.#queue.count() + this.#underWay.size,
       repaired: this.repaired,
       repairedBytes: this.repairedBytes,
-      problems: [...this.#problems.values()],
+      problemCount: this.damage.count,
+      problems: this.damage.first,
     };
   }
 
-  #forgetUnused(): void {
-    let confirmedCount = 0;
-    for (const [key, { segment }] of this.#problems) {
-      if ((this.#segment(segment)?.liveBytes ?? 0) === 0) this.#problems.delete(key);
-      else if (++confirmedCount === confirmedProblemsMax) return;
-    }
+  /** Stores and ends known damage, and tries it again when that is due. It does not wait. */
+  tick(): void {
+    if (this.#isClosed) return;
+    const worker = this.#parts.worker();
+    if (this.#tidying === null && this.damage.isUntidy)
+      this.#tidying = worker
+        .run(() => this.damage.tidy())
+        .catch(this.#logFailure)
+        .finally(() => (this.#tidying = null));
+    if (this.damage.isRetryDue() && !this.isBusy) worker.run(() => this.#pass(async () => undefined)).catch(this.#logFailure);
   }
 
-  /** Like `add`, and the fragments of the segment that were given up get new attempts. */
+  readonly #logFailure = (reason: unknown): void => this.#parts.logger.error("repairing failed", { reason: CfsError.from(reason).message });
+
+  /** Like `add`, and the fragments of the segment that were given up get a new attempt. */
   retry(segment: SegmentId, fragment: number): void {
     for (const at of this.#segment(segment)?.places.keys() ?? [])
-      if (this.#problems.delete(keyOf({ segment, fragment: at })) && at !== fragment) this.add(segment, at);
+      if (this.damage.has({ segment, fragment: at })) this.#addKnown({ segment, fragment: at });
     this.add(segment, fragment);
   }
 
@@ -146,9 +149,16 @@ export class Repairer {
   }
 
   add(segment: SegmentId, fragment: number, isDamaged = true): void {
-    const task = { segment, fragment, isDamaged, attempts: 0 };
-    if (this.#isClosed || this.#parts.worker().isStopped || this.#problems.has(keyOf(task))) return;
-    if (this.#underWay.get(segment)?.fragment === fragment || !this.#segment(segment)) return;
+    if (!this.damage.has({ segment, fragment })) this.#enqueue({ segment, fragment, isDamaged, attempts: 0 });
+  }
+
+  #addKnown({ segment, fragment }: Pick<Task, "segment" | "fragment">): void {
+    this.#enqueue({ segment, fragment, isDamaged: true, attempts: attemptsMax - 1 });
+  }
+
+  #enqueue(task: Task): void {
+    if (this.#isClosed || this.#parts.worker().isStopped) return;
+    if (this.#underWay.get(task.segment)?.fragment === task.fragment || !this.#segment(task.segment)) return;
     this.#queue.add(task, this.#rankOf(task));
     this.#work();
   }
@@ -157,11 +167,6 @@ export class Repairer {
   #segment(id: SegmentId): Segment | null {
     const { shards } = this.#parts;
     return shards.hasSegment(id) ? soundSegment(shards.ofSegment(id).state, id) : null;
-  }
-
-  /** The shard has left. */
-  drop(shard: number): void {
-    for (const [key, { segment }] of this.#problems) if (shardOfSegment(segment) === shard) this.#problems.delete(key);
   }
 
   readonly #rankOf = ({ segment, fragment, isDamaged }: Task): number => {
@@ -191,12 +196,34 @@ export class Repairer {
     });
   }
 
+  /** Each pass tries the known damage again. A long list of that must not delay a rebuild. */
   #pass<Result>(work: () => Promise<Result>): Promise<Result> {
-    return this.#scans.run(() => {
-      this.#problems.clear();
+    return this.#scans.run(async () => {
+      const { first } = this.damage;
       this.isSearching = true;
-      return work().finally(() => (this.isSearching = false));
+      try {
+        const hasMore = this.damage.count > first.length;
+        for (const known of first) this.#addKnown(known);
+        const result = await work();
+        if (hasMore) await this.#addStored(new Set(first.map(keyOf)));
+        return result;
+      } finally {
+        this.isSearching = false;
+        this.damage.noteRetry();
+      }
     });
+  }
+
+  /** It ends early when the drives change, because a further pass then follows. */
+  async #addStored(triedKeys: ReadonlySet<string>): Promise<void> {
+    const { store } = this.#parts;
+    const { planner } = store;
+    for await (const known of this.damage.stored()) {
+      while (this.#queue.count() >= aheadMax && this.#underWay.size > 0) await this.#nextEnd();
+      if (this.#isClosed || store.planner !== planner) return;
+      if (this.damage.isUnused(known)) await this.damage.end([known]);
+      else if (!triedKeys.has(keyOf(known))) this.#addKnown(known);
+    }
   }
 
   /** Queues what the last census has found. */
@@ -308,7 +335,7 @@ export class Repairer {
         .worker()
         .run(() => this.#run(task))
         .finally(() => this.#ended(task))
-        .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: CfsError.from(reason).message }));
+        .catch(this.#logFailure);
     }
   }
 
@@ -330,19 +357,19 @@ export class Repairer {
         this.#queue.add(task, this.#rankOf(task));
         return;
       }
+      if (this.#isClosed || this.damage.has(task)) return;
       this.#parts.worker().noteFailure(error);
-      if (this.#problems.size >= problemsMax) return;
-      this.#problems.set(keyOf(task), {
-        segment: task.segment,
-        fragment: task.fragment,
-        reason: error.text,
-      });
-      this.#parts.logger.error("a fragment could not be repaired", {
-        segment: task.segment,
-        fragment: task.fragment,
-        reason: error.message,
-      });
+      await this.damage.note(task, error);
     }
+  }
+
+  /** Reads a fragment that was given up, and returns whether it still needs a repair. */
+  async #isStillDue(task: Task): Promise<boolean> {
+    const fault = await this.damage.faultOf(task);
+    task.isDamaged = fault !== null && !isAbsence(fault);
+    if (this.#due(task) !== null) return true;
+    if (fault === null && !this.#isClosed) for (const other of await this.damage.endAfterRead(task)) this.#addKnown(other);
+    return false;
   }
 
   /** The segment as it is now; null when the task is not needed any more. */
@@ -370,6 +397,7 @@ export class Repairer {
     const { rate, rates, unnamed } = this.#parts;
     const { fragmentBytes = 0, k = 0 } = this.#due(task) ?? {};
     await rate.take(fragmentBytes);
+    if (this.damage.has(task) && !(await this.#isStillDue(task))) return;
     while (!this.#tryTakeSpace(task)) await pause(this.#parts.clock, spaceLookMs);
     // It reads k fragments, and writes one.
     return rates.inBackground((k + 1) * fragmentBytes, () => unnamed.whilePlacing(() => this.#rebuild(task)));
@@ -402,6 +430,7 @@ export class Repairer {
     if (errno !== 0) return;
     this.repaired++;
     this.repairedBytes += segment.fragmentBytes;
+    await this.damage.end([task]);
   }
 
   /** A damaged fragment stays on its drive, also on a full one, unless that has no space at all. */
@@ -444,5 +473,6 @@ export class Repairer {
     for (const cancel of this.#frees) cancel();
     this.#queue.clear();
     while (this.#underWay.size > 0) await this.#nextEnd();
+    await this.#tidying;
   }
 }
