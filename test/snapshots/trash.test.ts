@@ -104,6 +104,30 @@ test.skipIf(why !== null)("users restore their trees and versions, and see no na
   }),
 );
 
+/** One thread acts for several users in turn, as that of a file server does. */
+const deleteAsUsers = `
+import ctypes, os
+for uid, name in ((1003, "first"), (1004, "second"), (0, "third")):
+    ctypes.CDLL(None).setfsuid(uid)
+    os.unlink(name)`;
+
+test.skipIf(why !== null)("the trash names who has deleted, and that user can undo it", { timeout: 240_000 }, () =>
+  withCluster({ drives: 1, shards: 2 }, async (cluster) => {
+    await chmod(cluster.base, 0o755);
+    const { path } = await cluster.mount({ flags: ["--allow-other"] });
+    await chmod(path, 0o777);
+    const [ada, bob, root] = [userOf(cluster, 1001, path), userOf(cluster, 1002, path), userOf(cluster, 0, path)];
+    await ada.sh("umask 0; mkdir lab lab/tree; cd lab; touch tree/a replaced other first second third");
+    await admin(cluster, "set", "/lab", "--keep", "7d");
+    await bob.sh("cd lab; rm -r tree; mv other replaced");
+    await root.sh(`cd lab; python3 -c '${deleteAsUsers}'`);
+    const removers = (await root.json("list", "lab", "--all")).entries.map(({ name, removerUid }) => [name, removerUid]);
+    expect(Object.fromEntries(removers)).toEqual({ tree: 1002, a: 1002, replaced: 1002, first: 1003, second: 1004, third: 0 });
+    expect((await bob.trash("list", "lab")).stdout).toMatch(/^deleted +by .*\n.* 1002 .* 1001 /);
+    expect(await bob.json("restore", "lab/tree")).toMatchObject({ restoredCount: 2 });
+  }),
+);
+
 test.skipIf(why !== null)("on full drives a delete gives space back, and entries expire", { timeout: 240_000 }, () =>
   withCluster({ drives: 1, driveKind: "tmpfs", driveBytes: 300 * mebi }, async (cluster) => {
     const { path } = await cluster.mount();

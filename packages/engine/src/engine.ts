@@ -192,7 +192,14 @@ export class Engine implements NodeEngine {
     const { snapshots } = this;
     this.heldSpace = new HeldSpace({ shards, views, snapshots, clock });
     const trashPurger = new TrashPurger({ shards, views, capacity: work.collector, trash: () => this.trash, clock, logger });
-    this.trash = new Trash({ shards, views, purger: trashPurger, quotas: () => this.quotas, clock });
+    this.trash = new Trash({
+      shards,
+      views,
+      purger: trashPurger,
+      quotas: () => this.quotas,
+      onChange: () => sessions().tellQuotas(),
+      clock,
+    });
     this.keep = new Keep({ shards, views, sharing, snapshots, usage: () => this.overview.usage, clock });
     this.trees = new Trees({ shards, views, snapshots, leases: this.keep.leases, clock });
     this.quotas = new Quotas({ shards, trees: this.trees, views, snapshots, sharing, sessions, clock, logger });

@@ -47,6 +47,8 @@ export interface Context {
   caller(request: Request): Caller;
   /** The same with its ids, where they decide what becomes of the set-id bits of `ino`. */
   changer(request: Request, ino: InodeNumber): Caller;
+  /** The same with its ids, where a trash records who has removed or replaced a name. */
+  remover(request: Request): Caller;
   /** Uid and gid as stored, for those that a user of this mount names. */
   storedUid(uid: number): number;
   storedGid(gid: number): number;

@@ -16,11 +16,11 @@ function squashed(ids: IdRange, uid: number, gid: number, pid: number): Caller {
 }
 
 export class RequestCallers {
-  readonly #vfs: Pick<Vfs, "mayHaveSetId">;
+  readonly #vfs: Pick<Vfs, "mayHaveSetId" | "hasTrash">;
   readonly #options: RequestCallersOptions;
   #last: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 
-  constructor(vfs: Pick<Vfs, "mayHaveSetId">, options: RequestCallersOptions) {
+  constructor(vfs: Pick<Vfs, "mayHaveSetId" | "hasTrash">, options: RequestCallersOptions) {
     this.#vfs = vfs;
     this.#options = options;
   }
@@ -48,8 +48,20 @@ export class RequestCallers {
 
   /** See `Context.changer`. */
   changerOf(request: Request, ino: InodeNumber): Caller {
+    return request.uid === unnamedId && this.#vfs.mayHaveSetId(ino) ? this.#searched(request) : this.callerOf(request);
+  }
+
+  /** See `Context.remover`. */
+  removerOf(request: Request): Caller {
+    return request.uid === unnamedId && this.#vfs.hasTrash?.() === true ? this.#searched(request) : this.callerOf(request);
+  }
+
+  /**
+   * It costs 20 µs, and cannot be cached: the thread of a file server changes its user all the
+   * time.
+   */
+  #searched(request: Request): Caller {
     const caller = this.callerOf(request);
-    if (request.uid !== unnamedId || !this.#vfs.mayHaveSetId(ino)) return caller;
     const ids = idsOf(request.pid);
     return ids === null ? caller : { ...caller, uid: this.storedUid(ids.uid), gid: this.storedGid(ids.gid) };
   }

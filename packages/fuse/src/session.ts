@@ -175,6 +175,7 @@ export class FuseSession {
       readerCloses: new ReaderCloses(this.#clock),
       caller: (request) => callers.callerOf(request),
       changer: (request, ino) => callers.changerOf(request, ino),
+      remover: (request) => callers.removerOf(request),
       storedUid: (uid) => callers.storedUid(uid),
       storedGid: (gid) => callers.storedGid(gid),
       answer: (request, result, reply, undo, wait) => {

@@ -150,6 +150,8 @@ export const rulesWithOrigins: number = 12;
 export const rulesWithDevices: number = 12;
 /** The first version in which a shard stores the damage that could not be repaired. */
 export const rulesWithStoredDamage: number = 13;
+/** The first version in which the trash does not guess who has removed a name. */
+export const rulesWithUnknownRemovers: number = 13;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

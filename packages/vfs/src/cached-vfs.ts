@@ -313,6 +313,10 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     return !inode || (inode.mode & (setUid | setGid)) !== 0;
   }
 
+  hasTrash(): boolean {
+    return this.quotas.hasTrash;
+  }
+
   seek(handle: number, offsetBytes: number, whence: number): Awaitable<number> {
     const file = this.openFiles.files.get(handle);
     return this.content.mapped.after(file.ino, () => this.ranges.seek(file, offsetBytes, whence));

@@ -17,7 +17,7 @@ const inodeArguments: Readonly<Record<Exclude<keyof Vfs, "onInvalidate">, readon
   lookup: [0], forget: [0], lookupCount: [0], getAttributes: [0], setAttributes: [0], setFlags: [0], readSymlink: [0], makeNode: [0],
   link: [0, 1], unlink: [0], removeDirectory: [0], rename: [0, 2], open: [0], create: [0], createUnnamed: [0], isOpenForWriting: [0],
   isOpen: [0], isShared: [0], mayHaveSetId: [0], openDirectory: [0], lacksName: [0], missingNameMs: [0], lacksXattr: [0], getXattr: [0],
-  capabilityBytes: [0], setXattr: [0], listXattr: [0], removeXattr: [0], access: [0], knownSizeBytes: [0],
+  capabilityBytes: [0], setXattr: [0], listXattr: [0], removeXattr: [0], access: [0], knownSizeBytes: [0], hasTrash: [],
   read: [], write: [], flush: [], sync: [], release: [], lock: [], unlock: [], testLock: [], allocate: [], seek: [], copyRange: [],
   readDirectory: [], releaseDirectory: [], syncDirectory: [], withdraw: [], knownToKernel: [], statistics: [0], whenDurable: [0], syncAll: [],
 }; // prettier-ignore

@@ -10,7 +10,7 @@ import { flag, parseSince } from "../input/parse.ts";
 import { entriesText, reportProblems } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
-import { newestFirst } from "../output/trash-rows.ts";
+import { newestFirst, removerText } from "../output/trash-rows.ts";
 import type { Ended } from "../program.ts";
 import { browsedPath, browsedPathHelp, limitOption } from "./admin-browse.ts";
 import { newCommand } from "./command.ts";
@@ -26,9 +26,17 @@ interface RestoreFlags extends ServerFlags {
   readonly dryRun?: true;
 }
 
-function cellsOf({ deletedMs, expiresMs, uid, kind, sizeBytes, id, path }: DeletedEntry): string[] {
+function cellsOf({ deletedMs, expiresMs, uid, removerUid, kind, sizeBytes, id, path }: DeletedEntry): string[] {
   const until = expiresMs === 0 ? "" : shownMoment(expiresMs).slice(0, 10);
-  return [shownMoment(deletedMs), until, String(uid), kind === "file" ? formatBytes(sizeBytes) : kind, id, path];
+  return [
+    shownMoment(deletedMs),
+    removerText({ removerUid }),
+    until,
+    String(uid),
+    kind === "file" ? formatBytes(sizeBytes) : kind,
+    id,
+    path,
+  ];
 }
 
 async function runList(text: string | undefined, flags: ListFlags, ui: Ui): Promise<void> {
@@ -48,7 +56,7 @@ async function runList(text: string | undefined, flags: ListFlags, ui: Ui): Prom
     } while (after !== "");
   });
   ui.result(found, () => {
-    if (found.count > 0) ui.table(["deleted", "kept until", "owner", "size", "id", "path"], found.entries.toReversed().map(cellsOf));
+    if (found.count > 0) ui.table(["deleted", "by", "kept until", "owner", "size", "id", "path"], found.entries.toReversed().map(cellsOf));
     else ui.print(found.isUnset ? "no trash is set there; to set one: cfs policy set PATH trash=7d" : "the trash has nothing from there");
     if (found.count > flags.limit) ui.print("these are only the newest; for others, name a directory or use --limit");
   });

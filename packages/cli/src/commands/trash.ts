@@ -13,7 +13,7 @@ import { flag, orNoLimit, parsePath, parseSince, UsageError } from "../input/par
 import { entriesText } from "../output/copy-report.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
-import { newestFirst, rowOf, treeRows } from "../output/trash-rows.ts";
+import { newestFirst, removerText, rowOf, treeRows } from "../output/trash-rows.ts";
 import type { TrashRow } from "../output/trash-rows.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -64,13 +64,14 @@ async function readTrash({ mount, path }: Place, ui: Ui, take: (item: TrashItem)
 function printRows(rows: readonly TrashRow<TrashItem>[], localOf: (path: string) => string, ui: Ui): void {
   const cellsOf = ({ item, insideCount, sizeBytes }: TrashRow<TrashItem>): string[] => [
     shownMoment(item.deletedMs),
+    removerText(item),
     item.expiresMs === 0 ? "" : shownMoment(item.expiresMs).slice(0, 10),
     String(item.uid),
     item.kind === "file" || insideCount > 0 ? formatBytes(sizeBytes) : item.kind,
     item.id,
     `${item.path === null ? `?/${item.name}` : localOf(item.path)}${insideCount > 0 ? `/ with ${entriesText(insideCount)}` : ""}`,
   ];
-  const columns = ["deleted", "kept until", "owner", "size", "id", "path"];
+  const columns = ["deleted", "by", "kept until", "owner", "size", "id", "path"];
   ui.table(columns, rows.toReversed().map(cellsOf));
 }
 

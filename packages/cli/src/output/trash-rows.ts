@@ -39,3 +39,7 @@ export function treeRows<Item extends Deleted>(items: readonly Item[]): TrashRow
   }
   return rows;
 }
+
+export function removerText({ removerUid }: { readonly removerUid: number }): string {
+  return removerUid === 2 ** 32 - 1 ? "unknown" : String(removerUid);
+}

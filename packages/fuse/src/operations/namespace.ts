@@ -117,7 +117,7 @@ function link(context: Context, request: Request): void {
 function remove(context: Context, request: Request, call: "unlink" | "removeDirectory"): void {
   const { ino } = request;
   const name = request.name(0);
-  const done = context.vfs[call](ino, name, context.caller(request));
+  const done = context.vfs[call](ino, name, context.remover(request));
   context.answerAs(request, done, () => context.names.removed(ino, name), replyEmpty, null);
 }
 
@@ -129,7 +129,7 @@ function renameAt(context: Context, request: Request, namesAt: number, flags: nu
   const newName = request.name(request.next);
   const [parent, newParent] = [request.ino, request.inode(0)];
   context.names.restarts.renames(request.pid);
-  const done = context.vfs.rename(parent, name, newParent, newName, flags, context.caller(request));
+  const done = context.vfs.rename(parent, name, newParent, newName, flags, context.remover(request));
   const moveNames = (): void => context.names.renamed(parent, name, newParent, newName, (flags & renameExchange) !== 0);
   context.answerAs(request, done, moveNames, replyEmpty, null);
 }

@@ -114,4 +114,6 @@ export interface QuotaNews {
   readonly hasTrees: boolean;
   /** A place may have a `dedupeHome`. */
   readonly hasDedupe?: boolean;
+  /** Some directory has a trash, so the mount must find out who removes a name. */
+  readonly hasTrash?: boolean;
 }

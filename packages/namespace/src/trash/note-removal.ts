@@ -1,6 +1,6 @@
 /**
- * Gives a removed name its entry in the trash. Mounts know nothing of this: only the shard of the
- * inode does it, also in a transaction.
+ * Gives a removed name its entry in the trash. Mounts only name the remover. The shard of the
+ * inode does the rest, also in a transaction.
  *
  * Invariant: a name gets no entry only if the shard's own records prove that no trash directory is
  * above it, or that it is work of cfs. In doubt it gets one, and the worker decides.
@@ -8,11 +8,12 @@
 import { isDraftName, rootInode } from "@cfs/core";
 import type { Link, Moment, Rename, Unlink } from "../commands.ts";
 import { goesWithWork, isOwnWork, isStash, knowsDrafts } from "../drafts/draft-rules.ts";
+import { unknownUid } from "../feed/watch-events.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { hasOrigin } from "../origins/origin-marks.ts";
 import type { Account } from "../quotas/quota-records.ts";
-import { rulesWithFullCharges } from "../rules-version.ts";
+import { rulesWithFullCharges, rulesWithUnknownRemovers } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, State } from "../state/state.ts";
 import { trashAccountsMax } from "./trash-records.ts";
@@ -24,8 +25,6 @@ export interface Removal extends Pick<Unlink, "name"> {
 
 /** So that a deep tree costs no more for each name. */
 const levelsMax = 64;
-/** A kernel that allows id-mapped mounts does not tell FUSE who removes a name. */
-const unnamedUid = 0xffff_ffff;
 
 /** Null: outside all trash directories. 0: the shard cannot tell. */
 function keepMsIn(state: State, content: ContentState, directory: Inode): number | null {
@@ -80,7 +79,8 @@ export function noteRemoval(state: State, inode: Inode, removal: Removal): void 
   const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
   if (keepMs === null || (knowsDrafts(content) && isWork(state, content, inode, removal))) return;
   const timeUs = trashTimeUs(by.time);
-  const removerUid = by.caller.uid === unnamedUid ? directory.uid : by.caller.uid;
+  const guesses = by.caller.uid === unknownUid && (content.superblock()?.rulesVersion ?? 1) < rulesWithUnknownRemovers;
+  const removerUid = guesses ? directory.uid : by.caller.uid;
   content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 }, accountsOf(content, inode));
 }
 

@@ -5,6 +5,7 @@
  * Invariant: an inode without links stays as long as it has an entry, or a session has it open.
  */
 import type { InodeNumber, Name } from "@cfs/core";
+import { unknownUid } from "../feed/watch-events.ts";
 import type { Account } from "../quotas/quota-records.ts";
 
 export const trashRootsMax = 256;
@@ -46,6 +47,7 @@ export interface TrashId {
 
 export interface TrashEntry {
   /** Who has removed the name. Where the kernel does not say that: the owner of the directory. */
+  /** `unknownUid` if the mount could not see who it was. */
   readonly removerUid: number;
   /** 0: the shard could not tell whether the directory lies below a trash directory. */
   readonly keepMs: number;
@@ -79,5 +81,5 @@ export interface ChangeTrash {
 
 /** Root, the owner of the file, and whoever has removed it may see and restore an entry. */
 export function isEntryOf(isUser: (uid: number) => boolean, entry: { readonly uid: number; readonly removerUid: number }): boolean {
-  return isUser(0) || isUser(entry.uid) || isUser(entry.removerUid);
+  return isUser(0) || isUser(entry.uid) || (entry.removerUid !== unknownUid && isUser(entry.removerUid));
 }

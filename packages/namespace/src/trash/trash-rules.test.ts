@@ -34,13 +34,14 @@ test("only root, the owner and the remover may have an entry", () => {
   expect([0, 1, 2, 3].filter((user) => isEntryOf((uid) => uid === user, { uid: 1, removerUid: 2 }))).toEqual([0, 1, 2]);
 });
 
-test("the owner of the directory is the remover only where the kernel names nobody", async () => {
+test("a remover whom the mount could not name is unknown, and not the owner of the directory", async () => {
   const bed = new Bed();
   bed.keepBelow(1, [rootInode, 5]);
   const parent = bed.directory(rootInode);
   bed.set(parent, { uid: ada.uid });
   expect(await bed.entryIn(parent, bob)).toMatchObject({ removerUid: bob.uid });
-  expect(await bed.entryIn(parent, { uid: 0xffff_ffff, gid: 0, groups: null })).toMatchObject({ removerUid: ada.uid });
+  expect(await bed.entryIn(parent, { uid: 0xffff_ffff, gid: 0, groups: null })).toMatchObject({ removerUid: 0xffff_ffff });
+  expect(isEntryOf((uid) => uid !== 0, { uid: 0, removerUid: 0xffff_ffff })).toBe(false);
 });
 
 test("the nearest setting counts, also behind late ones and a restart, and a very deep file is kept", async () => {

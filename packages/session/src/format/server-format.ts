@@ -158,7 +158,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writer
         .u8(60)
         .u8(Number(message.hasQuotas))
-        .u8(Number(message.hasTrees) + (message.hasDedupe === true ? 2 : 0))
+        .u8(Number(message.hasTrees) + (message.hasDedupe === true ? 2 : 0) + (message.hasTrash === true ? 4 : 0))
         .take();
     case "leaving":
       return writer.u8(8).take();
@@ -263,7 +263,8 @@ function readPong(reader: ByteReader): ServerMessage {
 
 function readQuotaNews(reader: ByteReader): ServerMessage {
   const [hasQuotas, flags] = [reader.u8() === 1, reader.u8()];
-  return { type: "quotas", hasQuotas, hasTrees: (flags & 1) !== 0, ...((flags & 2) !== 0 && { hasDedupe: true }) };
+  const features = { ...((flags & 2) !== 0 && { hasDedupe: true }), ...((flags & 4) !== 0 && { hasTrash: true }) };
+  return { type: "quotas", hasQuotas, hasTrees: (flags & 1) !== 0, ...features };
 }
 
 function readLeased(reader: ByteReader): ServerMessage {

@@ -298,6 +298,8 @@ export interface Vfs {
   isShared(ino: InodeNumber): boolean;
   /** It has set-user-id or set-group-id, or nobody knows without a wait. */
   mayHaveSetId(ino: InodeNumber): boolean;
+  /** A trash may record who removes or replaces a name. */
+  hasTrash?(): boolean;
   /** SEEK_DATA 3 or SEEK_HOLE 4; NO_DEVICE (ENXIO) past the end. */
   seek(handle: number, offsetBytes: number, whence: number): Awaitable<number>;
   copyRange(

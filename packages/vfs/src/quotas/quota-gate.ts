@@ -65,6 +65,10 @@ export class QuotaGate {
     return this.#parts.remote.quotaNews?.hasQuotas === true;
   }
 
+  get hasTrash(): boolean {
+    return this.#parts.remote.quotaNews?.hasTrash === true;
+  }
+
   get hasTrees(): boolean {
     return this.#parts.remote.quotaNews?.hasTrees === true;
   }

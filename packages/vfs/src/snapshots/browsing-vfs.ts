@@ -259,6 +259,10 @@ export class BrowsingVfs implements Vfs {
     return ino > 0 && this.#live.isShared(ino);
   }
 
+  hasTrash(): boolean {
+    return this.#live.hasTrash?.() === true;
+  }
+
   mayHaveSetId(ino: InodeNumber): boolean {
     return ino > 0 && this.#live.mayHaveSetId(ino);
   }

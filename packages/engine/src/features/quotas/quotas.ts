@@ -103,9 +103,10 @@ export class Quotas implements QuotaPort {
   get news(): QuotaNews | null {
     const { shards } = this.#parts;
     if (!shards.team.isCoordinator) return null;
-    const { quotas, trees, dedupe } = shards.first.state;
-    if (quotas.count === null && trees.number === 0) return null;
-    return { hasQuotas: (quotas.count ?? 0) > 0, hasTrees: trees.number > 0, ...(dedupe.wasEverSet && { hasDedupe: true }) };
+    const { quotas, trees, dedupe, trash } = shards.first.state;
+    if (quotas.count === null && trees.number + trash.settings.number === 0) return null;
+    const features = { ...(dedupe.wasEverSet && { hasDedupe: true }), ...(trash.settings.roots.length > 0 && { hasTrash: true }) };
+    return { hasQuotas: (quotas.count ?? 0) > 0, hasTrees: trees.number > 0, ...features };
   }
 
   get #now(): Now {

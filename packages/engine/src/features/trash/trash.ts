@@ -22,6 +22,8 @@ import type { Scanned } from "./trash-shards.ts";
 export interface TrashParts extends TrashExcessParts {
   readonly views: Views;
   readonly purger: Pick<TrashPurger, "round" | "shrink">;
+  /** The first shard has other settings, and the mounts must hear of that. */
+  readonly onChange: () => void;
 }
 
 /** With the longest paths, a page stays below 1 MiB. */
@@ -34,6 +36,7 @@ const lastName = "\xff".repeat(nameBytesMax) as Name;
 
 export class Trash implements TrashPort {
   readonly excess: TrashExcess;
+  readonly #onChange: () => void;
   readonly #shards: Shards;
   readonly #all: TrashShards;
   readonly #views: Views;
@@ -46,6 +49,7 @@ export class Trash implements TrashPort {
   constructor(parts: TrashParts) {
     const { shards, views, purger } = parts;
     this.excess = new TrashExcess(parts);
+    this.#onChange = parts.onChange;
     this.#shards = shards;
     this.#views = views;
     this.#all = new TrashShards(shards, purger);
@@ -109,6 +113,7 @@ export class Trash implements TrashPort {
         });
       }
       await changeTrashIn(this.#shards.first, { kind: "settings", settings });
+      this.#onChange();
       await this.settle();
     });
   }
