@@ -13,7 +13,7 @@ export { serverFormats } from "./formats.ts";
 export { checkDevice, checkDrive, diskAccess, greetBucket, missingDeviceOf } from "./checks.ts";
 export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
-export { mustNotBeOfCluster } from "./cluster-note.ts";
+export { mustNotBeOfCluster, presentDrivesOf } from "./cluster-note.ts";
 export type { AddressReply, IssuersReply, LoginStart, MeReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
 export type { TransferBegun, TransferState } from "./dashboard/contract.ts";
 export { kernelClassOf } from "@cfs/drives";

@@ -76,6 +76,8 @@ export interface ServerOptions
     > {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
+  /** What the command line or the configuration has, if `presentDrivesOf` has made `data` of it. */
+  readonly namedData?: readonly string[];
   /** The raw devices of new drives, by their directories. */
   readonly devices?: ReadonlyMap<string, DeviceWish>;
   readonly listen: Address;

@@ -32,14 +32,19 @@ export async function openOrJoin(
   options: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
   const { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret } = options;
-  const { devices } = options;
+  const { devices, namedData: named = data } = options;
   mustBeRepaired(data);
   const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
-  if (isNew && join === null && !isInit) mustNotBeOfCluster(home, data);
+  const hasChanged = named.join("\0") !== data.join("\0");
+  if (isNew && ((join === null && !isInit) || hasChanged)) mustNotBeOfCluster(home, data);
+  if (hasChanged) parts.logger.info("drives were added or removed, so the server uses these", { drives: data.join(", ") });
   // A wrong bucket must leave new drives empty.
   if (tier !== undefined && isNew) await (await import("@cfs/tier/recovery")).checkBucket(parts, tier, null);
   if (join === null)
-    return { drives: await openDrives(parts, data, { isDegraded: isDegraded || options.isUnattended === true, devices }), shardCount };
+    return {
+      drives: await openDrives(parts, data, { isDegraded: isDegraded || options.isUnattended === true, devices, named }),
+      shardCount,
+    };
   let secrets: NodeSecrets | null = null;
   let enrolment: Enrolment | null = null;
   const address = ownAddress(listen, advertise);
@@ -48,7 +53,7 @@ export async function openOrJoin(
     const security = secrets === null ? null : clusterSecurity(parts.clock, secrets.clusterId, secrets);
     return (enrolment = await enter(parts, join, { nodeId, address, labels, hasDriveKey: parts.keys.isOn }, security));
   };
-  const drives = await openDrives(parts, data, { isDegraded, devices, newOwner: () => joinAs(newId(parts.random)) });
+  const drives = await openDrives(parts, data, { isDegraded, devices, named, newOwner: () => joinAs(newId(parts.random)) });
   const files = new SecretsFiles({ ...parts, paths: () => drives.list.map(({ path }) => path) });
   try {
     // Drives that have joined before go on; what they may lack is learned again.

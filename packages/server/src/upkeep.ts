@@ -11,10 +11,12 @@ import type { EngineParts } from "@cfs/engine";
 import { DriveVerifier, Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Handlers, RelayReport } from "@cfs/rpc";
+import { noteDrives } from "./cluster-note.ts";
 import type { NodeParts } from "./node-parts.ts";
 
 export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
   readonly log: FileGroupLog;
+  readonly home: string;
   readonly relayed: () => readonly RelayReport[];
   readonly addressOf: (node: number) => string | null;
 }
@@ -53,6 +55,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     plan,
     onFailed,
     onAdded: () => disks.noteNewDrive(),
+    onRegistry: (registry) => noteDrives(parts.logger, parts.home, parts.drives, registry),
   });
   const disks: OwnDisks = new OwnDisks({ ...parts, self: node, open, members: () => driveSet.list(), root: disksRoot() });
   await disks.start();

@@ -77,7 +77,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
     return ui.result({ sets }, () => ui.printLines(sets));
   }
   sizeThreadPool();
-  const server = await serverOptions(flags, flags.init === true ? "init" : "start");
+  const server = await serverOptions({ ...flags, isExact: true }, flags.init === true ? "init" : "start");
   let nodeToken: string | undefined;
   const options: RestoreOptions = {
     ...source,

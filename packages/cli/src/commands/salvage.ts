@@ -28,7 +28,7 @@ function parseTarget(text: string): string {
 
 async function runSalvage(flags: SalvageFlags, ui: Ui, ended: Ended): Promise<void> {
   sizeThreadPool();
-  const { data, driveKey } = await serverOptions(flags);
+  const { data, driveKey } = await serverOptions({ ...flags, isExact: true });
   const { newProgress, salvage } = await import("@cfs/server/salvage");
   const progress = newProgress();
   using bars = new PhaseBars(ui);

@@ -81,6 +81,8 @@ export interface ServerStartFlags extends BucketFlags, UnattendedFlags, WipeFlag
   readonly label?: readonly string[];
   readonly config?: string;
   readonly thenStop?: true;
+  /** For a rescue: the named directories, whichever drives their server has now. */
+  readonly isExact?: true;
 }
 
 /** Of `start` and `init`, where `--s3` is the bucket of a tier or the address of a gateway. */
@@ -124,12 +126,14 @@ export async function serverOptions(
 ): Promise<ServerOptions> {
   const file = read ?? (await fileOf(flags));
   const inFile = (text: string): string => pathInFile(flags.config ?? "", text);
-  const data = flags.data ?? file.data?.map(inFile) ?? [];
-  if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
-  const twice = data.find((path, index) => data.indexOf(path) !== index);
+  const namedData = flags.data ?? file.data?.map(inFile) ?? [];
+  if (namedData.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
+  const twice = namedData.find((path, index) => namedData.indexOf(path) !== index);
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
   // A start looks at its drives right here.
-  if (kind === "start") mustBeOutsideCfs(data);
+  if (kind === "start") mustBeOutsideCfs(namedData);
+  sizeThreadPool();
+  const data = flags.isExact === true ? namedData : await (await import("@cfs/server")).presentDrivesOf(homedir(), namedData);
   const seed = flags.seed ?? file.seed;
   // Whoever names a seed wants no second file system.
   if ((flags.create === false || (kind === "start" && seed !== undefined)) && !holdFileSystem(data)) {
@@ -141,7 +145,8 @@ export async function serverOptions(
   const usual = (): Address => (kind !== "start" || belongToCluster(data) ? clusterDefault : listenDefault);
   return {
     data,
-    devices: pairDevices(data, flags.device ?? (flags.data === undefined ? file.devices?.map(inFile) : [])),
+    namedData,
+    devices: pairDevices(namedData, flags.device ?? (flags.data === undefined ? file.devices?.map(inFile) : [])),
     listen: { host: host ?? usual().host, port: port ?? defaultPort },
     admission: await Admission.of(flags.allowUser ?? file.allowUser ?? []),
     http: flags.http ?? file.http ?? null,

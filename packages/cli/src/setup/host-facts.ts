@@ -41,7 +41,7 @@ export async function planServers(flags: ServerSetupFlags): Promise<PlannedServe
     memoryBytes: usableMemoryBytes(),
     flash: data.filter((_, at) => classes[at] === "ssd"),
     hasSystemd: hasSystemd(),
-    shares: isAlone ? [data] : isConfigured ? known.map((one) => one.data) : sharesOnDrives(data),
+    shares: isAlone ? [data] : isConfigured ? known.map(({ data: present, namedData = present }) => namedData) : sharesOnDrives(data),
     isConfigured,
   });
   const placeOf = (index: number): Instance =>

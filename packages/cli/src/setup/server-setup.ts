@@ -327,7 +327,8 @@ export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui)
   const [first] = servers;
 
   const user = await serviceUser(signal);
-  const data = servers.flatMap(({ options }) => options.data);
+  // The server could have named any directory as a later drive, and root must not give it that.
+  const data = servers.flatMap(({ options }) => options.data.filter((path) => options.namedData?.includes(path)));
   await giveDrives(data, user, signal);
   await giveDevices(devices, user, ui);
   for (const { config, unit, text, isRunning } of servers.toReversed()) {

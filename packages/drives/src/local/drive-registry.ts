@@ -47,6 +47,11 @@ function checksumOf(fields: object): number {
   return crc32(JSON.stringify(fields));
 }
 
+export function registryText(registry: DriveRegistry): string {
+  const fields = { format: registryFormat, ...registry };
+  return `${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, null, 2)}\n`;
+}
+
 /** Null when the text is no registry of this format. */
 export function parseRegistry(text: string): DriveRegistry | null {
   let value: unknown;
@@ -85,8 +90,7 @@ export async function readRegistry(paths: readonly string[], nodeId: string): Pr
  * left: its own failure is noticed elsewhere. Returns whether all have it durably.
  */
 export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<boolean> {
-  const fields = { format: registryFormat, ...registry };
-  const text = `${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, null, 2)}\n`;
+  const text = registryText(registry);
   const write = async (path: string): Promise<boolean> => {
     try {
       await mustBeInPlace({ path });

@@ -48,6 +48,8 @@ export interface DriveSetParts {
   readonly onFailed: (reason: CfsError) => void;
   /** `add` waits for it. Never rejects. */
   readonly onAdded: () => Promise<void>;
+  /** Keeps a copy for a start that finds none of the drives that it names. Never rejects. */
+  readonly onRegistry: (registry: DriveRegistry) => Promise<void>;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
   readonly keys: DriveKeys;
@@ -441,7 +443,7 @@ export class DriveSet {
     const [paths, noteHome] = [open.map(({ path }) => path), this.#noteHome];
     let isWritten = false;
     const writing = writeRegistry(paths, { ...registry, noteHome }, logger).then((isEverywhere) => (isWritten = isEverywhere));
-    await waitAtMost(clock, registryWaitMs, writing);
+    await Promise.all([waitAtMost(clock, registryWaitMs, writing), waitAtMost(clock, registryWaitMs, this.#parts.onRegistry(registry))]);
     return isWritten;
   }
 

@@ -1,8 +1,8 @@
 /**
  * The drives of a node at start: new ones are made only when all are new, otherwise each must be of this node.
  *
- * Beside the drives that are named, those come along that joined while the server ran, and those that were removed stay out: the drives' own list
- * of themselves says which (maintenance/drive-registry.ts). With `isDegraded`, drives that cannot be used are left out as long as one can.
+ * Beside the drives that are named, those come along that joined while the server ran, and those that were removed stay out
+ * (present-drives.ts). With `isDegraded`, drives that cannot be used are left out as long as one can.
  * A first start that was stopped anywhere is ended by the next one: before any drive has an identity it begins anew, after that it goes on.
  * Invariant: nothing is written to any directory before all of them were looked at.
  */
@@ -15,8 +15,8 @@ import type { DeviceWish, DriveIdentity, DriveOwner, DriveParts, PreparedDrive }
 import { usualPlan } from "../state/copy-plan.ts";
 import type { CopyPlan } from "../state/copy-plan.ts";
 import { readRegistry } from "./drive-registry.ts";
-import type { RegisteredDrive } from "./drive-registry.ts";
 import { mustBeFit, notItsDevice } from "./new-drives.ts";
+import { presentDrives } from "./present-drives.ts";
 
 export interface UnusableDrive {
   readonly path: string;
@@ -30,6 +30,8 @@ export interface OpenDrives {
   readonly node: number;
   /** In the order of the command line; drives come and go while the server runs. */
   readonly list: Drive[];
+  /** What the command line or the configuration has. */
+  readonly named: readonly string[];
   /** True when the drives were made just now. */
   readonly isNew: boolean;
   /** What was named and is left out. */
@@ -48,6 +50,8 @@ export interface OpenDrivesParts extends DriveParts {
 export interface OpenDrivesOptions {
   /** Go on without drives that cannot be used. */
   readonly isDegraded: boolean;
+  /** If the caller has looked for the present drives: the directories that led to them. */
+  readonly named?: readonly string[];
   /** Whose new drives are. Default: of a new file system. */
   readonly newOwner?: () => Promise<DriveOwner>;
   /** For new drives, by their directories. A drive that exists finds its device by itself. */
@@ -64,37 +68,35 @@ interface Look {
 
 export async function openDrives(parts: OpenDrivesParts, data: readonly string[], options: OpenDrivesOptions): Promise<OpenDrives> {
   if (data.length === 0) throw new CfsError("INVALID", "a server needs at least one drive: --data DIR");
-  const paths = data.map((path) => resolve(path));
-  const twice = paths.find((path, index) => paths.indexOf(path) !== index);
+  const named = data.map((path) => resolve(path));
+  const twice = named.find((path, index) => named.indexOf(path) !== index);
   if (twice !== undefined) throw new CfsError("INVALID", `${twice} is given twice with --data`);
-  mustBeOutsideCfs(paths);
+  mustBeOutsideCfs(named);
+  const paths = await presentDrives(named);
   const looks = await Promise.all(paths.map((path) => look(parts, path)));
   const isNew = looks.every(({ identity, error }) => identity === null && error === null);
   if (isNew) await mustBeFit(paths);
   for (const { path, identity } of looks)
     if (identity !== null && identity.device === undefined && options.devices?.has(path) === true) throw notItsDevice(path, identity);
-  const {
-    list: opened,
-    unusable,
-    registry,
-  } = isNew
-    ? { list: await format(parts, paths, options), unusable: [], registry: [] }
+  const { list: opened, unusable } = isNew
+    ? { list: await format(parts, paths, options), unusable: [] }
     : await openKnown(parts, await finished(parts, looks), options);
   const { list, refused } = await admitAll(parts, opened, options);
   const [first] = list;
   if (!first) throw new CfsError("INVALID", "no drive was opened");
   const { clusterId, nodeId, node } = first.identity;
-  const recorded = await readRegistry([...new Set([...paths, ...list.map(({ path }) => path)])], nodeId);
+  const recorded = await readRegistry(paths, nodeId);
   return {
     clusterId,
     nodeId,
     node,
     list,
+    named: options.named ?? named,
     isNew,
     plan: recorded?.plan ?? usualPlan,
     unusable: [...unusable, ...refused],
     nameOf: (driveId) => {
-      const path = registry.find((entry) => entry.driveId === driveId)?.path;
+      const path = recorded?.drives.find((entry) => entry.driveId === driveId)?.path;
       return `drive ${driveId.slice(0, 8)}${path === undefined ? "" : `, last seen at ${path}`}`;
     },
     close: () => {
@@ -173,52 +175,22 @@ async function openKnown(
   parts: OpenDrivesParts,
   looks: readonly Look[],
   { isDegraded }: OpenDrivesOptions,
-): Promise<{ list: Drive[]; unusable: UnusableDrive[]; registry: readonly RegisteredDrive[] }> {
+): Promise<{ list: Drive[]; unusable: UnusableDrive[] }> {
   const owner = looks.find(({ identity }) => identity !== null)?.identity;
   if (owner === null || owner === undefined)
     throw looks.find(({ error }) => error !== null)?.error ?? new CfsError("INVALID", "no drive can be used");
-  const registry =
-    (
-      await readRegistry(
-        looks.filter(({ identity }) => identity !== null).map(({ path }) => path),
-        owner.nodeId,
-      )
-    )?.drives ?? [];
-  const wanted = looks.filter((one) => !isRemoved(one, registry));
-  for (const { path } of looks.filter((one) => isRemoved(one, registry)))
-    parts.logger.warn("--data names a drive that was removed; the server ignores it", { path });
-  const paths = [...wanted.map(({ path }) => path), ...(await joinedLater(parts, wanted, registry))];
-  if (!isDegraded) return { list: await openNamed(parts, wanted, paths), unusable: [], registry };
-  return { ...(await openUsable(parts, wanted, paths, owner)), registry };
+  return isDegraded ? openUsable(parts, looks, owner) : { list: await openNamed(parts, looks), unusable: [] };
 }
 
-/** True when the list of drives says that this one was removed, and no other drive was seen there since. */
-function isRemoved({ path, identity }: Look, registry: readonly RegisteredDrive[]): boolean {
-  if (identity !== null) return registry.some(({ driveId, state }) => driveId === identity.driveId && state === "removed");
-  const entries = registry.filter((entry) => entry.path === path);
-  return entries.length > 0 && entries.every(({ state }) => state === "removed");
-}
-
-/** Drives that were added while the server ran and still are where they were then. */
-async function joinedLater(parts: OpenDrivesParts, named: readonly Look[], registry: readonly RegisteredDrive[]): Promise<string[]> {
-  const known = new Set(named.flatMap(({ identity }) => (identity === null ? [] : [identity.driveId as string])));
-  const paths = new Set(named.map(({ path }) => path));
-  const found: string[] = [];
-  for (const { driveId, path, state } of registry) {
-    if (state === "removed" || known.has(driveId) || paths.has(path)) continue;
-    const { identity } = await look(parts, path);
-    if (identity?.driveId !== driveId) continue;
-    parts.logger.info("the server also uses a drive that was added later", { path, drive: driveId });
-    found.push(path);
-  }
-  return found;
-}
-
-async function openNamed(parts: OpenDrivesParts, wanted: readonly Look[], paths: readonly string[]): Promise<Drive[]> {
+async function openNamed(parts: OpenDrivesParts, wanted: readonly Look[]): Promise<Drive[]> {
   const unusable = wanted.find(({ error }) => error !== null);
   if (unusable?.error) throw withStep(unusable.error);
   try {
-    return await openExisting(parts, paths, null);
+    return await openExisting(
+      parts,
+      wanted.map(({ path }) => path),
+      null,
+    );
   } catch (reason) {
     // An empty directory, as where a drive is not mounted; or a raw device that is missing.
     throw ["NOT_FOUND", "NO_DEVICE"].includes(CfsError.from(reason).code) && !("next" in CfsError.from(reason).details)
@@ -245,16 +217,14 @@ function isRefusedAlways({ code }: CfsError): boolean {
 async function openUsable(
   parts: OpenDrivesParts,
   wanted: readonly Look[],
-  paths: readonly string[],
   owner: DriveIdentity,
 ): Promise<{ list: Drive[]; unusable: UnusableDrive[] }> {
   const list: Drive[] = [];
   const unusable: UnusableDrive[] = [];
   let locked: CfsError | null = null;
   try {
-    for (const path of paths) {
+    for (const { path, error: failed } of wanted) {
       try {
-        const failed = wanted.find((one) => one.path === path)?.error;
         if (failed) throw failed;
         list.push(await Drive.open(parts, path, owner));
       } catch (reason) {
