@@ -1,7 +1,7 @@
 /** Drives with raw devices, on loop devices of the test. Needs root, /dev/fuse and loop devices. */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { mkdir, open, readdir, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, rm, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Drive, StatusReply } from "@cfs/api";
 import { areDrivesThere } from "@cfs/server";
@@ -95,6 +95,32 @@ describe.skipIf(reason !== null)("raw devices", () => {
       await cluster.startServer();
       await expectFiles(cluster, files);
       expect(await shell('cksum <"$1"', device.path)).toBe(before);
+    });
+  });
+
+  test("other programs see that a device is in use, and one that has grown under a new name gives its space", patiently, async () => {
+    await withCluster({ drives: 1, deviceBytes }, async (cluster) => {
+      const [device, mount] = [cluster.devices[0]!, await cluster.mount()];
+      const files = await store(mount, new Map([["before", randomBytes(3 << 20)]]));
+      const [{ driveId, capacityBytes } = expect.unreachable()] = await drivesOf(cluster);
+      await mount.umount();
+      await cluster.stopServer();
+      expect(await shell('blkid -p "$1"', device.path)).toMatch(new RegExp(`LABEL="cfs-${driveId.slice(0, 8)}".*TYPE="jbd"`));
+
+      const oldPath = device.path;
+      await device.detach();
+      await TestDevice.make(join(cluster.base, "other.img"), deviceBytes);
+      await truncate(device.image, 3 * deviceBytes);
+      await device.attach();
+      expect(device.path).not.toBe(oldPath);
+      await cluster.startServer();
+      await expect.poll(async () => (await drivesOf(cluster))[0]?.capacityBytes, slowly).toBeGreaterThan(2.9 * capacityBytes);
+      const again = await cluster.mount({ name: "again" });
+      await store(again, files.set("after", randomBytes(8 << 20)));
+      await again.umount();
+      await cluster.kill9Server();
+      await cluster.startServer();
+      await expectFiles(cluster, files);
     });
   });
 
@@ -213,7 +239,7 @@ describe.skipIf(reason !== null)("raw devices", () => {
       expect(names.length * (2 << 20)).toBeGreaterThan(0.9 * emptyBytes);
       expect((await status(cluster)).details.space).toMatchObject({ absentBytes: 0 });
       await cluster.kill9Server();
-      expect(await shell('blkid -p "$1" || true; partx -s "$1" 2>/dev/null || true', device.path)).toBe("");
+      expect(await shell('blkid -p -o value -s TYPE -s PTTYPE "$1"; partx -s "$1" 2>/dev/null || true', device.path)).toBe("jbd\n");
       await cluster.startServer();
       for (const name of names) await rm(join(mount.path, name));
       await vi.waitFor(async () => expect((await status(cluster)).availableBytes).toBeGreaterThan(0.95 * emptyBytes), slowly);

@@ -5,6 +5,7 @@ export { blankDrive, driveName, memberNamed, nameOfMember, takesData } from "./l
 export type { Member, NamedMember } from "./local/drive-record.ts";
 export { parseRegistry, readRegistry, registryText, writeRegistry } from "./local/drive-registry.ts";
 export type { DriveRegistry } from "./local/drive-registry.ts";
+export { DeviceSigner } from "./local/device-signer.ts";
 export { presentDrives } from "./local/present-drives.ts";
 export { DriveSet } from "./local/drive-set.ts";
 export type { DrivePresence } from "./local/drive-set.ts";

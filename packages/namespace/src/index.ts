@@ -31,7 +31,7 @@ export { isSuspectPass, ShardPass, unevenLinks } from "./check/shard-pass.ts";
 export { suspectsAmong } from "./check/sieve.ts";
 export { watched } from "./check/stream.ts";
 export { placeMarkOf } from "./operations/mend.ts";
-export { rulesWithScreening } from "./rules-version.ts";
+export { rulesWithScreening, rulesWithSignatures } from "./rules-version.ts";
 export { listOldKeys } from "./screening/frozen-view.ts";
 export { droppedKeysMax } from "./screening/screening-format.ts";
 export type { ChangeScreening, ScreeningHead } from "./screening/screening-format.ts";

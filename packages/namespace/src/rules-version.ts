@@ -152,6 +152,8 @@ export const rulesWithDevices: number = 12;
 export const rulesWithStoredDamage: number = 13;
 /** The first version in which the trash does not guess who has removed a name. */
 export const rulesWithUnknownRemovers: number = 13;
+/** The first version in which raw devices get a signature, and can grow. */
+export const rulesWithSignatures: number = 13;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -100,7 +100,8 @@ export async function openNodeBase(
   stack.defer(() => replicas.close());
   await doubtOwnLog(replicas, log.log.copiesAtStart, marks);
   await loadTierEarly(parts, replicas.machine(firstGroup).state);
-  const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own, home: options.home }, onFailed);
+  const rulesVersion = (): number => replicas.map?.rulesVersion ?? 0;
+  const upkeep = await openUpkeep({ ...parts, ...others, log: log.log, own, home: options.home, rulesVersion }, onFailed);
   stack.defer(() => upkeep.close());
   const reportFailures = (): void => {
     onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);

@@ -6,9 +6,10 @@ import { maintenanceService } from "@cfs/api";
 import type { MaintenanceService } from "@cfs/api";
 import type { CfsError } from "@cfs/core";
 import { disksRoot } from "@cfs/disks";
-import { DriveSet, NodeCalls, OwnDisks, OwnEncryption, OwnReport } from "@cfs/drives";
+import { DeviceSigner, DriveSet, NodeCalls, OwnDisks, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { DriveVerifier, Rebuilder } from "@cfs/engine";
+import { rulesWithSignatures } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Handlers, RelayReport } from "@cfs/rpc";
 import { noteDrives } from "./cluster-note.ts";
@@ -17,6 +18,8 @@ import type { NodeParts } from "./node-parts.ts";
 export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
   readonly log: FileGroupLog;
   readonly home: string;
+  /** Of the first shard, as this node knows it. */
+  readonly rulesVersion: () => number;
   readonly relayed: () => readonly RelayReport[];
   readonly addressOf: (node: number) => string | null;
 }
@@ -54,9 +57,10 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
     unusable,
     plan,
     onFailed,
-    onAdded: () => disks.noteNewDrive(),
+    onAdded: () => signer.sign().then(() => disks.noteNewDrive()),
     onRegistry: (registry) => noteDrives(parts.logger, parts.home, parts.drives, registry),
   });
+  const signer: DeviceSigner = new DeviceSigner({ ...parts, open, isUpgradeFinal: () => parts.rulesVersion() >= rulesWithSignatures });
   const disks: OwnDisks = new OwnDisks({ ...parts, self: node, open, members: () => driveSet.list(), root: disksRoot() });
   await disks.start();
   const encryption = new OwnEncryption(parts);
@@ -97,6 +101,7 @@ export async function openUpkeep(parts: UpkeepParts, onFailed: (reason: CfsError
       await calls.close();
       await rebuilder.close();
       await disks.close();
+      await signer.close();
       await driveSet.close();
     },
   };

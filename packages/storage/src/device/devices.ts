@@ -32,6 +32,11 @@ export interface AttachedDevice {
   readonly facts: DeviceFacts;
   /** Throws if it does not store a block, or is no longer that of its drive. */
   probe(): Promise<void>;
+  /**
+   * Shows other programs that it is in use, unless it does so already. Release 0.5.0 then refuses
+   * it, so the upgrade must be final.
+   */
+  sign(): Promise<void>;
   /** Its containers close too. The device is free when its last request has ended. Idempotent. */
   close(): void;
 }

@@ -47,9 +47,7 @@ export async function surveyAreas(
   onArea: (area: number, summary: AreaSummary) => void,
 ): Promise<number[]> {
   const isKnown = new Uint8Array(layout.areaCount);
-  const begins = Array.from({ length: Math.ceil(layout.areaCount / areasPerRead) }, (_, at) => at * areasPerRead);
-  await inParallel(begins, readsMax, async (begin) => {
-    const count = Math.min(areasPerRead, layout.areaCount - begin);
+  await inParallel(layout.groups(areasPerRead), readsMax, async ({ begin, count }) => {
     const compare = (one: Buffer, other: Buffer): void => {
       for (let at = 0; at < count; at++) {
         const first = one.subarray(at * blockBytes, (at + 1) * blockBytes);

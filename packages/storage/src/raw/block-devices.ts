@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { CfsError, unescapeOctal } from "@cfs/core";
 import { blockBytes } from "../device/io.ts";
 import { fromNodeError } from "../device/node-error.ts";
+import { signatureType } from "./signature-format.ts";
 
 export interface BlockDevice {
   /** Without links. */
@@ -23,16 +24,19 @@ export interface BlockDevice {
 
 export interface BlockDevices {
   at(path: string): Promise<BlockDevice>;
-  ofSize(sizeBytes: number): Promise<BlockDevice[]>;
+  ofSizeOrMore(sizeBytes: number): Promise<BlockDevice[]>;
   readBlock(device: BlockDevice, block: number): Promise<Buffer>;
-  /** For people: file systems, partition tables and the like. */
-  signaturesOn(device: BlockDevice): Promise<string[]>;
+  /**
+   * For people: file systems, partition tables and the like, except the signature of that drive.
+   */
+  signaturesOn(device: BlockDevice, deviceId: string | undefined): Promise<string[]>;
   wipe(device: BlockDevice): Promise<void>;
 }
 
 interface Signature {
   readonly type: string;
   readonly label: string | null;
+  readonly uuid: string | null;
   readonly usage: string | null;
 }
 
@@ -110,13 +114,13 @@ function described({ type, label, usage }: Signature): string {
 export const machineDevices: BlockDevices = {
   at: deviceAt,
 
-  async ofSize(sizeBytes) {
+  async ofSizeOrMore(sizeBytes) {
     const found: BlockDevice[] = [];
     for (const name of await namesIn("/sys/class/block")) {
-      if (Number(await textOf(`/sys/class/block/${name}/size`)) * sectorBytes !== sizeBytes) continue;
+      if (Number(await textOf(`/sys/class/block/${name}/size`)) * sectorBytes < sizeBytes) continue;
       // A container has nodes for only a few devices.
       const device = await deviceAt(`/dev/${name.replaceAll("!", "/")}`).catch(() => null);
-      if (device?.sizeBytes === sizeBytes) found.push(device);
+      if (device !== null && device.sizeBytes >= sizeBytes) found.push(device);
     }
     return found;
   },
@@ -130,10 +134,11 @@ export const machineDevices: BlockDevices = {
     }
   },
 
-  async signaturesOn(device) {
-    const text = await wipefs(["--no-act", "--json", "--output", "TYPE,LABEL,USAGE"], device);
+  async signaturesOn(device, deviceId) {
+    const text = await wipefs(["--no-act", "--json", "--output", "TYPE,LABEL,UUID,USAGE"], device);
     const { signatures = [] } = JSON.parse(text.trim() || "{}") as { signatures?: Signature[] };
-    return [...new Set(signatures.map(described))];
+    const isOwn = ({ type, uuid }: Signature): boolean => type === signatureType && uuid?.replaceAll("-", "") === (deviceId ?? null);
+    return [...new Set(signatures.filter((one) => !isOwn(one)).map(described))];
   },
 
   /** Without --force, wipefs refuses a device in use, and has the kernel forget the partitions. */

@@ -99,6 +99,7 @@ export class DeviceIo implements Io {
         return device.facts;
       },
       probe: () => this.#inUse(attachment, folder, () => device.probe()),
+      sign: () => this.#inUse(attachment, folder, () => device.labels.sign()),
       close: () => this.#detach(attachment),
     };
   }

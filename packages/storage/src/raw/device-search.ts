@@ -13,7 +13,7 @@ import type { DeviceName } from "../device/identity.ts";
 import { blockBytes } from "../device/io.ts";
 import { machineDevices } from "./block-devices.ts";
 import type { BlockDevice, BlockDevices } from "./block-devices.ts";
-import { decodeLabel } from "./label-format.ts";
+import { decodeLabel, newestOf } from "./label-format.ts";
 import type { Label } from "./label-format.ts";
 
 export interface FoundDevice {
@@ -46,9 +46,14 @@ export async function labelsOn(host: BlockDevices, device: BlockDevice, sizeByte
 
 async function ifNamed(host: BlockDevices, device: BlockDevice, name: DeviceName): Promise<FoundDevice | null> {
   const labels = await labelsOn(host, device, name.sizeBytes);
-  const [label] = labels;
+  const label = newestOf(labels);
   // With one label of another drive, a later format has taken the device.
   return label !== undefined && labels.every(({ deviceId }) => deviceId === name.id) ? { device, label } : null;
+}
+
+async function namedAmong(host: BlockDevices, devices: readonly BlockDevice[], name: DeviceName): Promise<FoundDevice[]> {
+  const results = await Promise.allSettled(devices.map((device) => ifNamed(host, device, name)));
+  return results.flatMap((result) => (result.status === "fulfilled" ? (result.value ?? []) : []));
 }
 
 export async function findDevice(host: BlockDevices, name: DeviceName, drive: string): Promise<FoundDevice> {
@@ -62,9 +67,11 @@ export async function findDevice(host: BlockDevices, name: DeviceName, drive: st
   }
   if (known?.device.users.length === 0) return known;
   // Each path of a multipath device shows its labels too, and has a holder.
-  const others = (await host.ofSize(name.sizeBytes)).filter(({ users }) => users.length === 0);
-  const results = await Promise.allSettled(others.map((device) => ifNamed(host, device, name)));
-  const found = results.flatMap((result) => (result.status === "fulfilled" ? (result.value ?? []) : []));
+  const others = (await host.ofSizeOrMore(name.sizeBytes)).filter(({ users }) => users.length === 0);
+  const { same = [], larger = [] } = Object.groupBy(others, ({ sizeBytes }) => (sizeBytes === name.sizeBytes ? "same" : "larger"));
+  // It may have grown. But any disk can hang, so the others are read only if that is needed.
+  const found = await namedAmong(host, same, name);
+  if (found.length === 0) found.push(...(await namedAmong(host, larger, name)));
   if (found.length > 1)
     throw new CfsError("NO_DEVICE", `${found.map(({ device }) => device.path).join(" and ")} have the label of ${drive}`, {
       details: { next: "one is a copy; detach it" },

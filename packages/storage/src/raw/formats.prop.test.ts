@@ -20,8 +20,8 @@ const sample = { sequence: 9, records: new Map([4, 700].map((key, at) => [key, {
 test("the parts of a device lie apart and within its guards, and areas get 0.99 of a large one", () => {
   const sizes = fc.integer({ min: 1 << 16, max: 1 << 24 });
   fc.assert(
-    fc.property(sizes, (blockCount) => {
-      const one = new Layout({ ...label, blockCount }, crc32c);
+    fc.property(sizes, fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 3 }), (blockCount, addedAreas) => {
+      const one = new Layout({ ...label, blockCount, addedAreas }, crc32c);
       const runs = Array.from({ length: one.areaCount }, (_, area) => [
         one.runOf(area),
         ...([0, 1] as const).flatMap((copy) => [
@@ -29,7 +29,8 @@ test("the parts of a device lie apart and within its guards, and areas get 0.99 
           { block: one.secondBlockOf(area, copy), count: one.tableBlocks - 1 },
         ]),
       ]);
-      expect(gapsIn({ block: guardBlocks, count: blockCount - 2 * guardBlocks }, runs.flat())).not.toBeNull();
+      const firstEnd = addedAreas.length > 0 ? [{ block: blockCount - guardBlocks, count: guardBlocks }] : [];
+      expect(gapsIn({ block: guardBlocks, count: one.blocksMin - 2 * guardBlocks }, [...runs.flat(), ...firstEnd])).not.toBeNull();
       expect(runs.map(([own]) => [one.areaOf(own!.block), one.areaOf(own!.block + own!.count - 1)])).toEqual(runs.map((_, at) => [at, at]));
     }),
   );
@@ -61,6 +62,9 @@ test("each flipped bit of a label or a table is noticed, and so is a table in an
     });
   expect(survivors(table, () => decodeTable(layout, 5, table) ?? decodeSummary(layout, 5, table))).toEqual([]);
   expect(survivors(block, () => decodeLabel(block, "d", crc32c))).toEqual([]);
+  const grown = Buffer.from(encodeLabel({ ...label, addedAreas: [3, 70_000] }, crc32c));
+  expect(decodeLabel(grown, "d", crc32c)).toEqual({ ...label, addedAreas: [3, 70_000] });
+  expect(survivors(grown, () => decodeLabel(grown, "d", crc32c))).toEqual([]);
   expect([decodeTable(layout, 6, table), decodeTable(new Layout({ ...label, deviceId: "13".repeat(16) }, crc32c), 5, table)]).toEqual([
     null,
     null,

@@ -1,12 +1,15 @@
 /**
  * The label of a raw device, and the layout that follows from it (docs/internals/raw-devices.md).
  *
- *   device   | guard | tables A | area 0 | area 1 | … | tables B | guard |
+ *   device   | guard | stretch | guard |   and after each growth   | stretch |
+ *   stretch  | tables A | area | area | … | tables B |
  *   tables   | first block of each area's table | the other blocks of each area's table |
  *   label    | "CFSRAWDV" | format 4 | device id 16 | cluster id 16 | blocks 8 | share 4 | crc32c 4 |
+ *   format 2 goes on with | count 4 | areas of an added stretch 4 | … | crc32c of all 4 |
  *
- * The labels are the first and the last block of the device. Other programs look for signatures and
- * partition tables near both ends, so the guards keep the data of users away from there.
+ * The labels are the first and the last block that the device had when it was formatted. Other
+ * programs look for signatures and partition tables near both ends, so the guards keep the data of
+ * users away from there.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Run } from "./extents.ts";
@@ -19,6 +22,14 @@ export interface Label {
   readonly blockCount: number;
   /** An area and its two tables have at most so many blocks together. */
   readonly shareBlocks: number;
+  /** For each time that the device has grown, the areas that it got. Absent before the first. */
+  readonly addedAreas?: readonly number[];
+}
+
+interface Stretch {
+  readonly firstArea: number;
+  readonly areaCount: number;
+  readonly block: number;
 }
 
 export type Copy = 0 | 1;
@@ -26,7 +37,11 @@ type Crc32c = (bytes: Uint8Array) => number;
 
 export const blockBytes = 4096;
 
-export const rawDeviceFormat = 1;
+/** Only a device that has grown gets this one. Release 0.5.0 reads only the plain one. */
+export const rawDeviceFormat = 2;
+const plainFormat = 1;
+/** So the label ends before the signature (signature-format.ts). */
+export const growthsMax = 200;
 /** 1 GiB. With larger areas each free writes more, and with smaller ones a start reads more. */
 export const shareBlocksMax: number = 1 << 18;
 export const guardBlocks = 2048;
@@ -51,47 +66,113 @@ export class Layout {
   readonly tableBlocks: number;
   /** Containers that may have blocks in one area. */
   readonly recordsMax: number;
+  /** The device must have so many blocks. */
+  readonly blocksMin: number;
+  readonly #stretches: readonly Stretch[];
+  /** Where a further stretch would begin. */
+  readonly #endBlock: number;
 
-  constructor({ deviceId, blockCount, shareBlocks }: Label, crc32c: Crc32c) {
+  constructor({ deviceId, blockCount, shareBlocks, addedAreas = [] }: Label, crc32c: Crc32c) {
     this.crc32c = crc32c;
     const innerBlocks = blockCount - 2 * guardBlocks;
     this.deviceId = Buffer.from(deviceId, "hex");
-    this.areaCount = Math.ceil(innerBlocks / shareBlocks);
-    const ownBlocks = Math.floor(innerBlocks / this.areaCount);
+    let areaCount = Math.ceil(innerBlocks / shareBlocks);
+    const ownBlocks = Math.floor(innerBlocks / areaCount);
     this.tableBlocks = Math.ceil((ownBlocks * tableBytesPerBlock) / blockBytes);
     this.areaBlocks = ownBlocks - 2 * this.tableBlocks;
     this.recordsMax = Math.floor(this.areaBlocks / 8);
+    const stretches: Stretch[] = [{ firstArea: 0, areaCount, block: guardBlocks }];
+    let block = blockCount;
+    for (const addedCount of addedAreas) {
+      stretches.push({ firstArea: areaCount, areaCount: addedCount, block });
+      areaCount += addedCount;
+      block += addedCount * ownBlocks;
+    }
+    this.areaCount = areaCount;
+    this.blocksMin = addedAreas.length === 0 ? block : block + guardBlocks;
+    this.#stretches = stretches;
+    this.#endBlock = block;
   }
 
-  #tablesAt(copy: Copy): number {
-    return guardBlocks + copy * this.areaCount * (this.tableBlocks + this.areaBlocks);
+  /** How many areas a device with so many blocks can get in a further stretch. */
+  areasToAdd(blockCount: number): number {
+    const fitCount = Math.floor((blockCount - guardBlocks - this.#endBlock) / (this.areaBlocks + 2 * this.tableBlocks));
+    return this.#stretches.length > growthsMax ? 0 : Math.max(0, Math.min(fitCount, areaCountMax - this.areaCount));
+  }
+
+  /** All areas from `firstArea` on, in groups whose first blocks lie side by side. */
+  groups(countMax: number, firstArea = 0): { readonly begin: number; readonly count: number }[] {
+    return this.#stretches
+      .filter((stretch) => stretch.firstArea >= firstArea)
+      .flatMap(({ firstArea: first, areaCount }) =>
+        Array.from({ length: Math.ceil(areaCount / countMax) }, (_, at) => ({
+          begin: first + at * countMax,
+          count: Math.min(countMax, areaCount - at * countMax),
+        })),
+      );
+  }
+
+  #stretchOf(area: number): Stretch {
+    return this.#stretches.findLast(({ firstArea }) => firstArea <= area) as Stretch;
+  }
+
+  #tablesAt({ block, areaCount }: Stretch, copy: Copy): number {
+    return block + copy * areaCount * (this.tableBlocks + this.areaBlocks);
+  }
+
+  #areasAt({ block, areaCount }: Stretch): number {
+    return block + areaCount * this.tableBlocks;
   }
 
   /** These lie side by side, so that a start needs few reads. */
   firstBlockOf(area: number, copy: Copy): number {
-    return this.#tablesAt(copy) + area;
+    const stretch = this.#stretchOf(area);
+    return this.#tablesAt(stretch, copy) + area - stretch.firstArea;
   }
 
   secondBlockOf(area: number, copy: Copy): number {
-    return this.#tablesAt(copy) + this.areaCount + area * (this.tableBlocks - 1);
+    const stretch = this.#stretchOf(area);
+    return this.#tablesAt(stretch, copy) + stretch.areaCount + (area - stretch.firstArea) * (this.tableBlocks - 1);
   }
 
   runOf(area: number): Run {
-    return { block: guardBlocks + this.areaCount * this.tableBlocks + area * this.areaBlocks, count: this.areaBlocks };
+    const stretch = this.#stretchOf(area);
+    return { block: this.#areasAt(stretch) + (area - stretch.firstArea) * this.areaBlocks, count: this.areaBlocks };
   }
 
   areaOf(block: number): number {
-    return Math.floor((block - this.runOf(0).block) / this.areaBlocks);
+    const stretch = this.#stretches.findLast((one) => one.block <= block) as Stretch;
+    return stretch.firstArea + Math.floor((block - this.#areasAt(stretch)) / this.areaBlocks);
   }
 }
 
-export function encodeLabel({ deviceId, clusterId, blockCount, shareBlocks }: Label, crc32c: Crc32c): Uint8Array {
+/** A power cut during a growth can leave one label behind the other. */
+export function newestOf(labels: readonly Label[]): Label | undefined {
+  return labels.toSorted((one, other) => (other.addedAreas?.length ?? 0) - (one.addedAreas?.length ?? 0))[0];
+}
+
+export function encodeLabel({ deviceId, clusterId, blockCount, shareBlocks, addedAreas }: Label, crc32c: Crc32c): Uint8Array {
   const writer = new ByteWriter()
     .raw(magic)
-    .u32(rawDeviceFormat)
+    .u32(addedAreas === undefined ? plainFormat : rawDeviceFormat)
     .raw(Buffer.from(deviceId + clusterId, "hex"));
   const fields = writer.i64(blockCount).u32(shareBlocks).take();
-  return writer.raw(fields).u32(crc32c(fields)).take();
+  writer.raw(fields).u32(crc32c(fields));
+  if (addedAreas === undefined) return writer.take();
+  for (const number of [addedAreas.length, ...addedAreas]) writer.u32(number);
+  const all = writer.take();
+  return writer.raw(all).u32(crc32c(all)).take();
+}
+
+/** Null if they are damaged. */
+function addedAreasIn(block: Buffer, crc32c: Crc32c): number[] | null {
+  const listAt = fieldBytes + 8;
+  const count = block.length < listAt ? 0 : block.readUInt32LE(listAt - 4);
+  const end = listAt + 4 * count;
+  if (count === 0 || count > growthsMax || block.length < end + 4 || crc32c(block.subarray(0, end)) !== block.readUInt32LE(end))
+    return null;
+  const addedAreas = Array.from({ length: count }, (_, at) => block.readUInt32LE(listAt + 4 * at));
+  return addedAreas.includes(0) ? null : addedAreas;
 }
 
 /** Null if the block is no whole label. `device` names it in the error of a later format. */
@@ -100,13 +181,16 @@ export function decodeLabel(block: Buffer, device: string, crc32c: Crc32c): Labe
   if (crc32c(block.subarray(0, fieldBytes)) !== block.readUInt32LE(fieldBytes)) return null;
   const reader = new ByteReader(block.subarray(magic.length), `the label of ${device}`);
   const format = reader.u32();
-  if (format !== rawDeviceFormat)
-    throw new CfsError("NOT_SUPPORTED", `${device} has format ${format}, and this cfs reads format ${rawDeviceFormat}`, {
+  if (format !== plainFormat && format !== rawDeviceFormat)
+    throw new CfsError("NOT_SUPPORTED", `${device} has format ${format}, and this cfs reads formats up to ${rawDeviceFormat}`, {
       details: { next: "start the cfs that wrote it, or a newer one" },
     });
   const [deviceId, clusterId] = [Buffer.from(reader.raw(16)).toString("hex"), Buffer.from(reader.raw(16)).toString("hex")];
   const [blockCount, shareBlocks] = [reader.u32() + reader.u32() * 2 ** 32, reader.u32()];
   const innerBlocks = blockCount - 2 * guardBlocks;
   const isPossible = shareBlocks >= shareBlocksMin && shareBlocks <= shareBlocksMax && innerBlocks >= shareBlocksMin;
-  return isPossible && innerBlocks <= shareBlocks * areaCountMax ? { deviceId, clusterId, blockCount, shareBlocks } : null;
+  const addedAreas = format === plainFormat ? undefined : addedAreasIn(block, crc32c);
+  if (!isPossible || addedAreas === null) return null;
+  const label = { deviceId, clusterId, blockCount, shareBlocks, ...(addedAreas && { addedAreas }) };
+  return new Layout(label, crc32c).areaCount <= areaCountMax ? label : null;
 }

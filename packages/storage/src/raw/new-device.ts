@@ -53,9 +53,10 @@ export async function claim(io: Io, { path, users }: BlockDevice): Promise<IoFil
 async function contentOf({ io, host }: NewDeviceParts, folder: string, device: BlockDevice): Promise<string[]> {
   // Whoever checks may make the folder later.
   const ownIds = ((await io.list(folder).catch(nullIfMissing)) ?? []).map((name) => claimIn(name)?.id);
-  const foreign = (await labelsOn(host, device, device.sizeBytes)).filter(({ deviceId }) => !ownIds.includes(deviceId));
+  const labels = await labelsOn(host, device, device.sizeBytes);
+  const foreign = labels.filter(({ deviceId }) => !ownIds.includes(deviceId));
   const drives = foreign.map(({ deviceId, clusterId }) => `${otherDrive}: drive ${deviceId.slice(0, 8)} of cluster ${clusterId}`);
-  return [...(await host.signaturesOn(device)), ...new Set(drives)];
+  return [...(await host.signaturesOn(device, labels[0]?.deviceId)), ...new Set(drives)];
 }
 
 function notEmpty(path: string, content: readonly string[]): CfsError {
@@ -79,18 +80,20 @@ export async function checkDevice(parts: NewDeviceParts, folder: string, { path,
   return device;
 }
 
-/** The labels come last, so a device that has one has all its tables. */
-export async function writeEmptyDevice(medium: Medium, label: Label): Promise<void> {
-  const layout = new Layout(label, crc32c);
-  await medium.probe();
-  await medium.zero([0, label.blockCount - guardBlocks].map((block) => ({ block, count: guardBlocks })));
-  const begins = Array.from({ length: Math.ceil(layout.areaCount / areasPerWrite) }, (_, at) => at * areasPerWrite);
-  await inParallel(begins, 2, async (begin) => {
-    const length = Math.min(areasPerWrite, layout.areaCount - begin);
+/** Of the stretches from `firstArea` on. They are on stable storage when it resolves. */
+export async function writeEmptyTables(medium: Medium, layout: Layout, firstArea = 0): Promise<void> {
+  await inParallel(layout.groups(areasPerWrite, firstArea), 2, async ({ begin, count: length }) => {
     const bytes = Buffer.concat(Array.from({ length }, (_, at) => encodeTable(layout, begin + at, { sequence: 0, records: new Map() })));
     for (const copy of [0, 1] as const) await medium.write(layout.firstBlockOf(begin, copy), bytes);
   });
   await medium.flush();
+}
+
+/** The labels come last, so a device that has one has all its tables. */
+export async function writeEmptyDevice(medium: Medium, label: Label): Promise<void> {
+  await medium.probe();
+  await medium.zero([0, label.blockCount - guardBlocks].map((block) => ({ block, count: guardBlocks })));
+  await writeEmptyTables(medium, new Layout(label, crc32c));
   for (const block of labelBlocksOf(label.blockCount * blockBytes)) await medium.write(block, encodeLabel(label, crc32c));
   await medium.flush();
 }

@@ -15,11 +15,10 @@ import type { Io, IoFile } from "../device/io.ts";
 import type { BlockDevice, BlockDevices } from "./block-devices.ts";
 import { DeviceContainers } from "./device-containers.ts";
 import type { Container } from "./device-containers.ts";
-import { findDevice, labelBlocksOf } from "./device-search.ts";
-import type { FoundDevice } from "./device-search.ts";
+import { findDevice } from "./device-search.ts";
+import { DeviceLabels } from "./device-labels.ts";
 import { DeviceSpace } from "./device-space.ts";
-import { decodeLabel, encodeLabel, Layout } from "./label-format.ts";
-import type { Label } from "./label-format.ts";
+import { Layout } from "./label-format.ts";
 import { Medium } from "./medium.ts";
 import { claim } from "./new-device.ts";
 import { ProbeMark } from "./probe-mark.ts";
@@ -28,7 +27,7 @@ export interface RawDeviceParts {
   readonly io: Io;
   readonly host: BlockDevices;
   readonly clock: Pick<Clock, "after">;
-  readonly logger: Pick<Logger, "warn" | "error">;
+  readonly logger: Pick<Logger, "info" | "warn" | "error">;
 }
 
 /** The kernel ends the requests of a killed server in the background. */
@@ -42,20 +41,19 @@ export class RawDevice {
   readonly containers: DeviceContainers;
   /** Of the containers that the folder `segments` shows. */
   readonly isEncrypted: boolean;
-  readonly #parts: RawDeviceParts;
+  readonly labels: DeviceLabels;
   readonly #device: BlockDevice;
-  readonly #label: Label;
   readonly #layout: Layout;
   readonly #mark: ProbeMark;
   /** Null until drive threads read. */
   #maps: DeviceMaps | null = null;
   #fd: number | null = null;
 
-  private constructor(parts: RawDeviceParts, medium: Medium, { device, label }: FoundDevice, mark: ProbeMark, isEncrypted: boolean) {
+  private constructor(parts: RawDeviceParts, labels: DeviceLabels, mark: ProbeMark, isEncrypted: boolean) {
+    const { medium, device, label } = labels;
     const layout = new Layout(label, crc32c);
-    this.#parts = parts;
+    this.labels = labels;
     this.#device = device;
-    this.#label = label;
     this.#layout = layout;
     this.#mark = mark;
     this.isEncrypted = isEncrypted;
@@ -77,14 +75,14 @@ export class RawDevice {
     const { device, label } = await findDevice(parts.host, name, folder);
     const refused = (why: string): CfsError => new CfsError("NO_DEVICE", `${device.path}, the device of ${folder}, cannot be used: ${why}`);
     if (device.flaw !== null) throw refused(device.flaw);
-    if (device.sizeBytes < label.blockCount * blockBytes) throw refused("it has become smaller");
+    if (device.sizeBytes < new Layout(label, crc32c).blocksMin * blockBytes) throw refused("it has become smaller");
     const file = await claimPatiently(parts, device).catch((reason: unknown) => {
       throw CfsError.from(reason).code === "BUSY" ? refused(CfsError.from(reason).text) : reason;
     });
     const medium = new Medium(parts.io, file);
     try {
       // Many programs overwrite only one end, or neither label.
-      const signatures = await parts.host.signaturesOn(device);
+      const signatures = await parts.host.signaturesOn(device, label.deviceId);
       if (signatures.length > 0) throw refused(`another program has put ${signatures.join(", and ")} on it`);
       const mark = await ProbeMark.open(parts.io, folder);
       medium.probeCount = (await medium.storedProbeCount()) ?? mark.count;
@@ -93,8 +91,7 @@ export class RawDevice {
         throw new CfsError("NO_DEVICE", `${device.path} is an old copy of the device of ${folder}`, { details: { next } });
       }
       await medium.openLanes();
-      const raw = new RawDevice(parts, medium, { device, label }, mark, isEncrypted);
-      await raw.#restoreLabels();
+      const raw = new RawDevice(parts, await DeviceLabels.open(medium, { device, label }, parts.logger), mark, isEncrypted);
       await raw.medium.probe();
       await raw.space.tables.open();
       return raw;
@@ -104,35 +101,12 @@ export class RawDevice {
     }
   }
 
-  /** The labels that are damaged. It throws if the device is not ours any more. */
-  async #damagedLabels(): Promise<number[]> {
-    const { path } = this.#device;
-    const blocks = labelBlocksOf(this.#label.blockCount * blockBytes);
-    const results = await Promise.allSettled(
-      blocks.map((block) => this.medium.read(block, 1, (bytes) => decodeLabel(bytes, path, crc32c))),
-    );
-    const ids = results.map((result) => (result.status === "fulfilled" ? result.value?.deviceId : undefined));
-    const whole = ids.filter((id) => id !== undefined);
-    for (const result of results) if (result.status === "rejected" && whole.length === 0) throw result.reason;
-    if (whole.length === 0 || whole.some((id) => id !== this.#label.deviceId))
-      throw new CfsError("NO_DEVICE", `${path} no longer has the labels of this drive`);
-    return blocks.filter((_, at) => ids[at] === undefined);
-  }
-
-  async #restoreLabels(): Promise<void> {
-    for (const block of await this.#damagedLabels()) {
-      this.#parts.logger.warn("a label of a device is damaged; the server writes it again", { device: this.#device.path, block });
-      await this.medium.write(block, encodeLabel(this.#label, crc32c));
-    }
-  }
-
   /**
    * Throws if the device has failed. A damaged label counts, because it can be another owner's
    * work.
    */
   async probe(): Promise<void> {
-    if ((await this.#damagedLabels()).length > 0)
-      throw new CfsError("CORRUPT", `a label of ${this.#device.path} was overwritten, or cannot be read`);
+    await this.labels.mustBeWhole();
     // The count before this probe, for a disk that loses its cache in spite of a flush.
     const { probeCount } = this.medium;
     await this.medium.probe();

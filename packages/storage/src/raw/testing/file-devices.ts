@@ -70,8 +70,8 @@ export class FileDevices implements BlockDevices {
     return { ...device, path, number: `7:${[...this.byPath.keys()].indexOf(path)}`, flaw: null };
   }
 
-  async ofSize(sizeBytes: number): Promise<BlockDevice[]> {
-    return (await Promise.all([...this.byPath.keys()].map((path) => this.at(path)))).filter((one) => one.sizeBytes === sizeBytes);
+  async ofSizeOrMore(sizeBytes: number): Promise<BlockDevice[]> {
+    return (await Promise.all([...this.byPath.keys()].map((path) => this.at(path)))).filter((one) => one.sizeBytes >= sizeBytes);
   }
 
   readBlock({ path }: Pick<BlockDevice, "path">, block: number, count = 1): Promise<Buffer> {
