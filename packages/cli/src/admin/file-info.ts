@@ -20,7 +20,10 @@ function isWhole({ type, sizeBytes, examinedBeginBytes, examinedEndBytes }: File
 function verdictOf(info: FileInfoReply, { paint }: Ui): string {
   const { survives, bytes, domainLabel } = info;
   if (bytes.unreadableBytes > 0)
-    return paint("red", `${formatBytes(bytes.unreadableBytes)} cannot be read now; bring back the drives that are missing below`);
+    return paint(
+      "red",
+      `${formatBytes(bytes.unreadableBytes)} cannot be read now; bring back the drives that are missing below, or see: cfs admin status`,
+    );
   const needs = bytes.bucketOnlyBytes > 0 ? ", while the bucket answers" : "";
   return paint(survives.drives > 0 ? "green" : "yellow", `${isWhole(info) ? "" : "at least "}${lossesText(survives, domainLabel)}${needs}`);
 }

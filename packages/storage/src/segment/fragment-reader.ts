@@ -35,6 +35,8 @@ export interface FragmentReaderParts<Segment> {
   readonly pace: () => ReadPace | null;
   /** Hears of a fragment that could not be read. If it throws, the reader does not rebuild it. */
   readonly onUnreadable: (segment: Segment, index: number, reason: CfsError) => void;
+  /** Hears of each other fragment that a failed rebuild could not read. */
+  readonly onBadSource?: (segment: Segment, index: number, reason: CfsError) => void;
 }
 
 /** A rebuild holds buffers while it waits for more. Too many at once would block the pool. */
@@ -189,7 +191,7 @@ export class FragmentReader<Segment extends ReadSegment> {
     const sliceBytes = isSliced ? Math.min(lengthBytes, pooledBytes(slicesBytesMax / (k + m - 1) + 1) / 2) : lengthBytes;
     const costBytes = isSliced ? (k + m - 1) * pooledBytes(sliceBytes) + pooledBytes(lengthBytes) : (k + 1) * lengthBytes;
     return this.#rebuilds.run(costBytes, async () => {
-      const failed = new Set<number>();
+      const failed = new Map<number, unknown>();
       let target: Uint8Array | undefined;
       for (let at = 0; ; at += sliceBytes) {
         const end = Math.min(at + sliceBytes, lengthBytes);
@@ -197,8 +199,10 @@ export class FragmentReader<Segment extends ReadSegment> {
         const present = await this.#gather(slice, failed);
         const buffers = present.filter((buffer) => buffer !== null);
         try {
-          if (buffers.length < k)
+          if (buffers.length < k) {
+            for (const [index, reason] of failed) this.#parts.onBadSource?.(blocks.segment, index, CfsError.from(reason));
             throw new CfsError("IO", `segment ${id}: only ${buffers.length} of the ${k} fragments that are needed can be read`, { cause });
+          }
           target ??= await source.take(lengthBytes);
           const elsewhere = source.rebuild?.(k, present, blocks.index, target.subarray(at, end)) ?? null;
           if (elsewhere === null) codec.rebuild(k, m, present, blocks.index, target.subarray(at, end));
@@ -218,7 +222,7 @@ export class FragmentReader<Segment extends ReadSegment> {
    * The first k other fragments that answer, by index; fewer if no more can be read. It asks those
    * in `failed` last, and adds to them.
    */
-  #gather(blocks: Blocks<Segment>, failed: Set<number>): Promise<(Uint8Array | null)[]> {
+  #gather(blocks: Blocks<Segment>, failed: Map<number, unknown>): Promise<(Uint8Array | null)[]> {
     const { k, places } = blocks.segment;
     const pace = this.#parts.pace();
     const { promise, resolve } = Promise.withResolvers<(Uint8Array | null)[]>();
@@ -234,7 +238,7 @@ export class FragmentReader<Segment extends ReadSegment> {
           one,
           this.readOwn(one).then(
             (buffer) => ended(one, buffer),
-            () => ended(one, null),
+            (reason: unknown) => ended(one, null, reason),
           ),
         );
       }
@@ -244,14 +248,14 @@ export class FragmentReader<Segment extends ReadSegment> {
       for (const [one, reading] of open) if (late.includes(one)) pace?.overtaken(driveOf(one), reading);
       resolve(present);
     };
-    const ended = (one: Blocks<Segment>, buffer: Uint8Array | null): void => {
+    const ended = (one: Blocks<Segment>, buffer: Uint8Array | null, reason?: unknown): void => {
       open.delete(one);
       if (missing === 0) {
         this.#strayBytes -= readBytes;
         return buffer === null ? undefined : this.#parts.source.give(buffer);
       }
       present[one.index] = buffer;
-      if (buffer === null) failed.add(one.index);
+      if (buffer === null) failed.set(one.index, reason);
       else missing--;
       begin(buffer === null ? 1 : 0);
     };

@@ -62,6 +62,14 @@ interface Written {
   readonly isFenced?: true;
 }
 
+/**
+ * An interrupted delete leaves such a segment without some fragments, which is no damage. A node
+ * that rebuilds a fragment does not know the chunks and their use.
+ */
+function isUnused({ liveBytes, chunks }: Segment): boolean {
+  return liveBytes === 0 && chunks.length > 0;
+}
+
 export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
   /** For background work. Users have their own, so they never wait for its headers or budget. */
@@ -113,12 +121,15 @@ export class SegmentStore extends StoreDrives {
       source,
       pace,
       onUnreadable: (segment, fragment, reason) => {
-        // An interrupted delete leaves an unused segment without some fragments, which is no
-        // damage. A node that rebuilds a fragment does not know the chunks and their use.
-        if (segment.liveBytes === 0 && segment.chunks.length > 0) return;
+        if (isUnused(segment)) return;
         this.counts.degradedReads++;
         if (reason.code === "CORRUPT") this.counts.checksumErrors++;
         this.onDamage?.({ segment, fragment, reason });
+      },
+      // If the wanted fragment lies on a missing drive, only these tell why its read fails.
+      onBadSource: (segment, fragment, reason) => {
+        const isWrong = ["CORRUPT", "IO", "NOT_FOUND"].includes(reason.code) && segment.places[fragment]?.container !== 0;
+        if (isWrong && !isUnused(segment)) this.onDamage?.({ segment, fragment, reason });
       },
     });
   }

@@ -8,7 +8,7 @@ import type { FileStorage } from "@cfs/api";
 import { CfsError, codeText, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import { extentsNotIn, isBacked, regionBytes, versionsOfRegion } from "@cfs/namespace";
-import type { Extent, Inode, KvState } from "@cfs/namespace";
+import type { Extent, Inode, KvState, Segment } from "@cfs/namespace";
 import { Planner } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Goals } from "../../io/placement/goals.ts";
@@ -82,7 +82,7 @@ export class FileLayouts {
     const found = state.inode(ino);
     if (found === null) throw new CfsError("NOT_FOUND", "the file has just been deleted");
     const { kind, sizeBytes, nlink, entryCount, inlineBytes } = found;
-    const tally = new LayoutTally((id) => state.segment(id));
+    const tally = new LayoutTally((id) => withoutDamaged(state, state.segment(id)));
     const contentBytes = kind === "file" ? sizeBytes : 0;
     const first = Math.floor(Math.min(offsetBytes, contentBytes) / regionBytes);
     const search = { end: Math.ceil(contentBytes / regionBytes), countMax: stepsPerTurn, isBackward: false };
@@ -127,6 +127,15 @@ export class FileLayouts {
 }
 
 type View = ReturnType<KvState["at"]>;
+
+/** A fragment that could not be repaired counts as one that was never written. */
+function withoutDamaged({ storedDamage }: KvState, segment: Segment | null): Segment | null {
+  if (segment === null || storedDamage.head.fragmentCount === 0) return segment;
+  const places = segment.places.map((place, fragment) =>
+    storedDamage.has({ segment: segment.id, fragment }) ? { ...place, container: 0 } : place,
+  );
+  return { ...segment, places };
+}
 
 /** fallocate can reserve space behind the end of a file. */
 function within(extents: readonly Extent[], endBytes: number): Extent[] {

@@ -3,6 +3,7 @@ import { CfsError, silentLogger, systemClock } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { KvState } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
+import { FileLayouts } from "../../features/layout/file-layouts.ts";
 import { EngineBed } from "../../testing/engine-bed.ts";
 import { KnownDamage } from "./known-damage.ts";
 
@@ -29,20 +30,36 @@ test("no search and no change of the drives ends it, and the delete of its file 
   for (const place of places.slice(0, 3)) await bed.damage(place);
   await expect(bed.engine.reads.read(ino, 0, 4096)).rejects.toThrow("IO");
   await repairer.drain();
-  expect(repairer.progress).toMatchObject({ problemCount: 1, problems: [{ segment: id, fragment: 0 }] });
+  const problems = repairer.progress.problems.toSorted((one, other) => one.fragment - other.fragment);
+  expect(problems).toMatchObject([0, 1, 2].map((fragment) => ({ segment: id, fragment })));
+  const layout = await new FileLayouts(bed.engine, systemClock()).of({ ino, offsetBytes: 0, cut: null, readable: [0, 1, 2, 3, 4, 5, 6] });
+  expect(layout.bytes.unreadableBytes).toBe(100_000);
 
   const spare = [0, 1, 2, 3, 4, 5, 6].find((index) => !places.some(({ drive }) => drive === index)) ?? expect.unreachable();
   bed.engine.segments.addDrive(bed.engine.segments.removeDrive(spare) ?? expect.unreachable());
   await healer.current();
   const searching = repairer.addMissing();
-  expect(repairer.progress.problemCount).toBe(1);
+  expect(repairer.progress.problemCount).toBe(3);
   await searching;
   await repairer.drain();
-  expect([repairer.progress.problemCount, await storedIn(bed).storedDamage.list(null, 9)]).toEqual([1, repairer.progress.problems]);
+  expect([repairer.progress.problemCount, await storedIn(bed).storedDamage.list(null, 9)]).toEqual([3, problems]);
 
   await bed.punch(ino, 0, 100_000);
   await expect.poll(() => repairer.progress, patiently).toMatchObject({ problemCount: 0, problems: [] });
   expect(storedIn(bed).storedDamage.head.fragmentCount).toBe(0);
+});
+
+test("a read that lacks a drive reports the damage that keeps it from the parity", async () => {
+  await using bed = await EngineBed.start();
+  const { repairer } = bed.work;
+  const { ino, places } = await withSegment(bed);
+  for (const place of places.slice(4)) await bed.damage(place);
+  const drive = bed.engine.segments.removeDrive(places[0]!.drive) ?? expect.unreachable();
+  await expect(bed.engine.reads.read(ino, 0, 4096)).rejects.toThrow("IO");
+  await repairer.drain();
+  expect(repairer.progress.problemCount).toBe(2);
+  bed.engine.segments.addDrive(drive);
+  await expect.poll(() => repairer.progress, patiently).toMatchObject({ problemCount: 0, repaired: 2 });
 });
 
 test("a correct read ends it, also without parity", async () => {

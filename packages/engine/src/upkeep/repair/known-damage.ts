@@ -128,8 +128,8 @@ export class KnownDamage {
   }
 
   /**
-   * For a fragment that was read correctly. A read reports only the first fault that it meets, so
-   * the wrong ones among the other fragments of its segment take its place. It returns those.
+   * For a fragment that was read correctly. Other blocks of its segment may still be lost, so
+   * the wrong ones among the other fragments take its place. It returns those.
    */
   async endAfterRead({ segment, fragment }: Named): Promise<Named[]> {
     const wrong: Named[] = [];
