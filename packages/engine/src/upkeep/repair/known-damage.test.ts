@@ -62,6 +62,21 @@ test("a read that lacks a drive reports the damage that keeps it from the parity
   await expect.poll(() => repairer.progress, patiently).toMatchObject({ problemCount: 0, repaired: 2 });
 });
 
+test.each([
+  [1, 0],
+  [3, 3],
+])("of %i damaged fragments, %i stay when the drive of one has failed and no other can take it", async (damagedCount, wanted) => {
+  await using bed = await EngineBed.start();
+  const { repairer } = bed.work;
+  const { id, places } = await withSegment(bed);
+  for (const place of places.slice(0, damagedCount)) await bed.damage(place);
+  await repairer.damage.note({ segment: id, fragment: 0 }, planted);
+  bed.engine.segments.removeDrive(places[0]!.drive);
+  await repairer.addMissing();
+  await repairer.drain();
+  expect(repairer.progress.problemCount).toBe(wanted);
+});
+
 test("a correct read ends it, also without parity", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const { repairer } = bed.work;

@@ -128,19 +128,25 @@ export class KnownDamage {
   }
 
   /**
-   * For a fragment that was read correctly. Other blocks of its segment may still be lost, so
-   * the wrong ones among the other fragments take its place. It returns those.
+   * For a fragment that was read correctly, or whose drive is gone, which has a warning of its own.
+   * Then the other fragments must have its bytes. The wrong ones among them become known damage,
+   * and are returned.
    */
-  async endAfterRead({ segment, fragment }: Named): Promise<Named[]> {
+  async endIfReadable({ segment: id, fragment }: Named, ownFault: CfsError | null): Promise<Named[]> {
+    const segment = this.#segment(id);
     const wrong: Named[] = [];
-    for (const at of this.#segment(segment)?.places.keys() ?? []) {
-      const other = { segment, fragment: at };
-      const fault = at === fragment || this.has(other) ? null : await this.faultOf(other);
-      if (fault === null || isAbsence(fault)) continue;
-      await this.note(other, fault);
-      wrong.push(other);
+    let rightCount = 0;
+    for (const at of segment?.places.keys() ?? []) {
+      const other = { segment: id, fragment: at };
+      if (at === fragment) continue;
+      const fault = await this.faultOf(other);
+      if (fault === null) rightCount++;
+      else if (!isAbsence(fault) && segment?.places[at]?.container !== 0 && !this.has(other)) {
+        await this.note(other, fault);
+        wrong.push(other);
+      }
     }
-    await this.end([{ segment, fragment }]);
+    if (ownFault === null || rightCount >= (segment?.k ?? Infinity)) await this.end([{ segment: id, fragment }]);
     return wrong;
   }
 

@@ -367,8 +367,9 @@ export class Repairer {
   async #isStillDue(task: Task): Promise<boolean> {
     const fault = await this.damage.faultOf(task);
     task.isDamaged = fault !== null && !isAbsence(fault);
-    if (this.#due(task) !== null) return true;
-    if (fault === null && !this.#isClosed) for (const other of await this.damage.endAfterRead(task)) this.#addKnown(other);
+    const segment = this.#due(task);
+    if (segment !== null && (task.isDamaged || this.#targetOf(segment, task) !== null)) return true;
+    if (!task.isDamaged && !this.#isClosed) for (const other of await this.damage.endIfReadable(task, fault)) this.#addKnown(other);
     return false;
   }
 
