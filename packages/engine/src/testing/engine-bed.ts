@@ -245,10 +245,12 @@ export class EngineBed implements AsyncDisposable {
     this.#put(target, targetOffsetBytes, Buffer.from(from.subarray(sourceOffsetBytes, sourceOffsetBytes + lengthBytes)));
   }
 
-  /** Writes something else over the header of a fragment. */
-  async damage(place: FragmentPlace): Promise<void> {
+  /** Writes something else over a block of a fragment. The first one is its header. */
+  async damage(place: FragmentPlace, block = 0): Promise<void> {
     const page = await this.io.pool.takeOrWait(4096);
-    await this.#node.own.containers.get(driveIdOf(place.drive))?.write(place, page.fill(1));
+    await this.#node.own.containers
+      .get(driveIdOf(place.drive))
+      ?.write({ ...place, offsetBytes: place.offsetBytes + block * 4096 }, page.fill(1));
     this.io.pool.give(page);
   }
 

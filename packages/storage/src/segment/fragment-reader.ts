@@ -219,6 +219,41 @@ export class FragmentReader<Segment extends ReadSegment> {
   }
 
   /**
+   * After a rebuild has failed for `reason`. Many fragments can be damaged, each in other blocks.
+   * So it halves the range until its own fragment, or k others, have a whole part.
+   */
+  async piecemeal(blocks: Blocks<Segment>, reason: unknown): Promise<Uint8Array> {
+    const { source } = this.#parts;
+    const { segment, firstBlock } = blocks;
+    const hereCount = segment.places.filter((_, index) => source.isHere(segment, index)).length;
+    const mayHelp = (part: Blocks<Segment>, failure: unknown): boolean => part.blockCount > 1 && CfsError.from(failure).code === "IO";
+    if (hereCount <= segment.k || !mayHelp(blocks, reason)) throw reason;
+    // Plain memory, so that it holds no buffer while it waits for others.
+    const joined = new Uint8Array(blocks.blockCount * blockBytes);
+    const fillHalves = async (whole: Blocks<Segment>): Promise<void> => {
+      const count = Math.floor(whole.blockCount / 2);
+      const halves = [
+        { ...whole, blockCount: count },
+        { ...whole, firstBlock: whole.firstBlock + count, blockCount: whole.blockCount - count },
+      ];
+      for (const half of halves) {
+        try {
+          const buffer = await this.readOwn(half).catch(() => this.rebuild(half));
+          joined.set(buffer, (half.firstBlock - firstBlock) * blockBytes);
+          source.give(buffer);
+        } catch (failure) {
+          if (!mayHelp(half, failure)) throw failure;
+          await fillHalves(half);
+        }
+      }
+    };
+    await fillHalves(blocks);
+    const target = await source.take(joined.length);
+    target.set(joined);
+    return target;
+  }
+
+  /**
    * The first k other fragments that answer, by index; fewer if no more can be read. It asks those
    * in `failed` last, and adds to them.
    */

@@ -312,7 +312,8 @@ export class SegmentStore extends StoreDrives {
     const { drive: own, container } = segment.places[index] as FragmentPlace;
     const blocks = { segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes };
     const isMoving = to !== own && container !== 0 && this.isHere(own);
-    const rebuilt = await (isMoving ? this.#reader.readBlocks(blocks) : this.#reader.rebuild(blocks));
+    const reading = isMoving ? this.#reader.readBlocks(blocks) : this.#reader.rebuild(blocks);
+    const rebuilt = await reading.catch((reason: unknown) => this.#reader.piecemeal(blocks, reason));
     try {
       const header = this.#reader.headers.any(segment);
       const whole = await pool.takeOrWait(segment.fragmentBytes + blockBytes);

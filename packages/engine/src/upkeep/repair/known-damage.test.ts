@@ -77,6 +77,18 @@ test.each([
   expect(repairer.progress.problemCount).toBe(wanted);
 });
 
+test("damage in other blocks of each fragment is repaired, because no byte is lost", async () => {
+  await using bed = await EngineBed.start();
+  const { repairer } = bed.work;
+  const { id, places } = await withSegment(bed);
+  for (const [fragment, place] of places.entries()) await bed.damage(place, 1 + fragment);
+  for (const fragment of places.keys()) repairer.add(id, fragment);
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ problemCount: 0, repaired: 6 });
+  for (const { drive } of places.slice(0, 2)) bed.engine.segments.removeDrive(drive);
+  expect(await bed.check()).toEqual([]);
+});
+
 test("a correct read ends it, also without parity", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const { repairer } = bed.work;
