@@ -3,9 +3,12 @@
  * skip themselves. In CI that is an error, or a run without root would be green.
  */
 import { spawnSync } from "node:child_process";
+import { whyNoFuseSyncs } from "@cfs/native";
 import { whyNoDrives, whyNoGuests, whyNoMounts } from "@cfs/testkit";
 
 export async function setup(): Promise<void> {
+  // Many tests close files while they hold up a server, as root's mounts can on a newer kernel.
+  if (whyNoFuseSyncs() !== "") process.env["CFS_MOUNT_WRITE_BEHIND"] = "1";
   const hasNamespaces = spawnSync("unshare", ["--net", "nft", "add table ip faults"]).status === 0;
   const reasons = {
     mounts: whyNoMounts(),

@@ -5,8 +5,10 @@
  * (drawn in native/crates/fuse/src/region.rs). Requests are valid only during `onBatch`.
  * Invariant: after `close` no handler runs, `flush` fails each reply with EBADF, and the memory stays readable.
  */
+import { spawn } from "node:child_process";
+import { closeSync, openSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, mountAt } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
 import type { FuseReads } from "./fuse-reads.ts";
 
@@ -168,9 +170,26 @@ export async function fuseMount(options: FuseMountOptions): Promise<number> {
   return fd;
 }
 
+const pathOnly = 0o1000_0000;
+
+/**
+ * Whoever drops the last reference to a mount with a block device waits for DESTROY. So a lazy
+ * unmount leaves that to a process of its own, which ends with its input.
+ */
+function lastHolderOf(mountpoint: string): Disposable | null {
+  if (mountAt(mountpoint)?.hasBlockDevice !== true || process.geteuid?.() !== 0) return null;
+  const root = openSync(mountpoint, pathOnly);
+  const holder = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore", root], detached: true, cwd: "/" });
+  closeSync(root);
+  // Without that process, the unmount only takes longer.
+  holder.on("error", () => undefined).unref();
+  return { [Symbol.dispose]: () => void holder.stdin?.destroy() };
+}
+
 /** Unmounts. Runs off the event loop, because the kernel first writes back what this process may have to take. */
 export async function fuseUnmount(mountpoint: string, options: FuseUnmountOptions = {}): Promise<void> {
   const { lazy = false, force = false, method = "automatic" } = options;
+  using _holder = lazy && !force ? lastHolderOf(mountpoint) : null;
   const { errno, message } = await addon().fuseUnmount({ mountpoint, lazy, force, method });
   if (errno !== 0) throw CfsError.fromErrno(errno, message, { details: { errno, mountpoint } });
 }

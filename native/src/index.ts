@@ -40,6 +40,7 @@ export type { DescriptorCalls } from "./descriptor.ts";
 // FUSE
 export type { FuseReads } from "./fuse-reads.ts";
 export { extendCrc32c, extendCrc64Nvme, ThreadedMd5 } from "./digest.ts";
+export { fuseMountForSyncs, type SyncedMount, whyNoFuseSyncs } from "./fuse-syncs.ts";
 export { FuseDevice, fuseMount, fuseMountFlags, fuseUnmount } from "./fuse.ts";
 export type {
   FuseDeviceHandlers,

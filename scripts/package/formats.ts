@@ -132,6 +132,8 @@ ${textOf("deploy/package/removing.sh")}
 /usr/bin/cfs
 /usr/sbin/mount.fuse.cfs
 /usr/sbin/umount.fuse.cfs
+/usr/sbin/mount.fuseblk.cfs
+/usr/sbin/umount.fuseblk.cfs
 /usr/lib/cfs
 /usr/lib/systemd/system/*
 /usr/share/cfs

@@ -42,7 +42,8 @@ export async function makeTree(tree: string, release: Release, architecture: Arc
   for (const unit of readdirSync(join(root, "deploy")).filter((name) => /\.(?:service|target|timer|path)$/.test(name)))
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
   for (const name of ["prometheus", "grafana"]) cpSync(join(root, "deploy", name), join(tree, "share/cfs", name), { recursive: true });
-  for (const name of ["mount", "umount"]) put(join(tree, `sbin/${name}.fuse.cfs`), textOf("deploy/mount.fuse.cfs"), 0o755);
+  for (const name of ["mount.fuse", "umount.fuse", "mount.fuseblk", "umount.fuseblk"])
+    put(join(tree, `sbin/${name}.cfs`), textOf("deploy/mount.fuse.cfs"), 0o755);
   // No link: SELinux gives all below lib/ the type lib_t, and a unit that ran it would stay in
   // init_t.
   put(join(tree, "bin/cfs"), textOf("cfs"), 0o755);

@@ -28,7 +28,8 @@ export function parseMountinfo(text: string): Mount[] {
     const mountPoint = front?.split(" ")[4];
     const [type, source] = back?.split(" ") ?? [];
     if (mountPoint === undefined || type === undefined || source === undefined) continue;
-    mounts.push({ mountPoint: unescapeOctal(mountPoint), type, source: unescapeOctal(source) });
+    // A mount by root can have a block device.
+    mounts.push({ mountPoint: unescapeOctal(mountPoint), type: type.replace(/^fuseblk\./, "fuse."), source: unescapeOctal(source) });
   }
   return mounts;
 }

@@ -26,7 +26,7 @@ describe.skipIf(reason !== null).each([
 ])("a mount, %s", (_, options) => {
   test("names, attributes and data come back as they were put in", async () => {
     await using served = await Served.start(options);
-    expect(await served.shell("findmnt -no FSTYPE,SOURCE .")).toMatch(/^fuse\.cfs\s+cfs-test$/);
+    expect(await served.shell("findmnt -no FSTYPE,SOURCE .")).toMatch(/^fuse(blk)?\.cfs\s+cfs-test$/);
     expect(await served.shell("mkdir d; echo hello > d/a; ln d/a d/b; ln -s a d/s; cat d/b; readlink d/s; stat -c %h d/a")).toBe(
       "hello\na\n2",
     );

@@ -366,7 +366,7 @@ describe.skipIf(whySkipped("the node of the driver") !== null)("the node of the 
   });
 
   test("leaves its unsent changes to the keeper, and else both pods leave without a server", async () => {
-    [node, keeper] = await Promise.all([bed.startNode(), bed.startKeeper()]);
+    [node, keeper] = await Promise.all([bed.startNode("--write-behind"), bed.startKeeper()]);
     await publish("/k8s/b", "b");
     const file = await open(at("b/unsent"), "w");
     await Promise.all([file.write("first"), untilHeld()]);

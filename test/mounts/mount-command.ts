@@ -3,7 +3,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, programArguments } from "@cfs/testkit";
 
-const helperNames = ["mount.fuse.cfs", "umount.fuse.cfs"];
+const helperNames = ["mount.fuse.cfs", "umount.fuse.cfs", "mount.fuseblk.cfs", "umount.fuseblk.cfs"];
 
 /** Its result runs a script of bash in the base directory, in a mount namespace of its own. */
 export function installHelpers({ base }: Cluster): (script: string) => [program: string, words: string[]] {

@@ -30,7 +30,7 @@ async function start(): Promise<void> {
   await site.start(["server", "init", "--data", site.directory("drive"), "--advertise", address, "--json"], 9400);
   const created = await site.cfs("admin", "token", "create", "--client", "--grant", "root", "--json", "--server", address);
   const { token } = JSON.parse(created) as { token: string };
-  const mount = [process.execPath, ...programArguments(["mount", "--suid", "--dev", "--server", address])].join(" ");
+  const mount = [process.execPath, ...programArguments(["mount", "--suid", "--dev", "--write-behind", "--server", address])].join(" ");
   const script = `export NODE_COMPILE_CACHE=/tmp/cache
     mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm
     truncate -s 8G disk; mkfs.ext4 -q -O ^has_journal disk; mount -o loop disk drive

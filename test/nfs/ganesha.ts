@@ -15,7 +15,7 @@ export function startGanesha(site: Site, keytab?: string): Promise<Service> {
               Access_Type = RW; Squash = none; FSAL { Name = VFS; } }`,
   );
   // A new mount namespace has copies of all mounts, and their `cfs umount` would wait for these.
-  const script = `umount -alc -t fuse.cfs,fuse.cfs-pool
+  const script = `umount -alc -t fuse.cfs,fuse.cfs-pool,fuseblk.cfs,fuseblk.cfs-pool
     mount -t tmpfs run /run; mkdir /run/sm /run/sm.bak; rpcbind; rpc.statd --no-notify -P /run
     until grep -s "SERVER INITIALIZED" ${log}; do sleep 0.1; done &
     exec ganesha.nfsd -F -f ${file} -L ${log} -p /run/pid`;

@@ -53,7 +53,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     site.directory("files");
     expect(await site.cfs("gateway", "nfs", "check", file)).toContain("is valid");
     // This rpcbind gets a /run of its own. Copies of the mounts of cfs would block their umount.
-    const script = `umount -alc -t fuse.cfs,fuse.cfs-pool; mount -t tmpfs run /run
+    const script = `umount -alc -t fuse.cfs,fuse.cfs-pool,fuseblk.cfs,fuseblk.cfs-pool; mount -t tmpfs run /run
       until rpcinfo -p 127.0.0.1 2>/dev/null; do sleep 0.05; done & exec rpcbind -f`;
     const rpcbind = await site.service(["unshare", "--mount", "sh", "-c", script], 111);
     const gateway = await site.start(["gateway", "nfs", "--config", file], 2049, ["nsenter", "--mount", `--target=${rpcbind.pid}`]);

@@ -3,7 +3,7 @@
 # The command has its own network, mounts and processes.
 exec unshare --mount --net --uts --pid --fork --kill-child --mount-proc bash -ec '
   # Copies of the mounts of other tests would keep their "cfs umount" waiting.
-  umount -alc -t fuse.cfs,fuse.cfs-pool || true
+  umount -alc -t fuse.cfs,fuse.cfs-pool,fuseblk.cfs,fuseblk.cfs-pool || true
   ip link set lo up
   formats=/proc/sys/fs/binfmt_misc name=cfs-test-$SRANDOM
   mount -t binfmt_misc none $formats

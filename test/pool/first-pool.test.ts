@@ -1,5 +1,6 @@
 /** Needs root and FUSE. A pool from its first command to the loss of drives, and back to health. */
 import { readdirSync, rmSync } from "node:fs";
+import { whyNoFuseSyncs } from "@cfs/native";
 import { beforeEach, expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { expectHealthy, expectWithout, filesIn, PoolBed } from "./pool-bed.ts";
@@ -22,6 +23,8 @@ test("old disks become a pool in three commands, and one of them can be removed"
   expect(bed.cli("import").out).toMatch(/^imported 44 files .* no problems/);
   expect(bed.cli("mount", bed.mountpoint).out).toContain("any one drive may fail");
   expect(bed.shell("findmnt -no VFS-OPTIONS m")).toContain("nosuid,nodev");
+  const type = whyNoFuseSyncs() === "" ? "fuseblk" : "fuse";
+  expect(bed.shell("sync -f m; findmnt -rno FSTYPE,SOURCE m")).toBe(`${type}.cfs-pool ${bed.configPath}`);
   bed.unplug("d1");
   expect(filesIn(bed.mountpoint)).toEqual(files);
   expect(bed.cli("status")).toMatchObject({ code: 3, out: expect.stringContaining("cfs pool rebuild d1") as string });

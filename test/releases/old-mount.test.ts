@@ -3,7 +3,8 @@ import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { mountAt } from "@cfs/core";
-import { Cluster, run, whyNoMounts, withNodes } from "@cfs/testkit";
+import { queryMount } from "@cfs/mount";
+import { Cluster, programArguments, run, whyNoMounts, withNodes } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { buildMs, builtRelease } from "./built-release.ts";
 
@@ -70,13 +71,20 @@ test.for(releases)("a mount of $version reads and changes a stream, and sees no 
   });
 });
 
-test("a mount of 0.5.0 loses the rights that nobody asks for in its upgrade", options, async () => {
+test("a mount of 0.5.0 loses the rights that nobody asks for in its upgrade, and waits at a close", options, async () => {
   const release = await builtRelease("4b1b8cd8");
   await using cluster = await Cluster.start({ drives: 1, shards: 1 });
   const mnt = join(cluster.base, "old");
   await mkdir(mnt);
   expect(await cluster.run(release, ["mount", "-o", "noexec", "--server", cluster.address, mnt])).toMatchObject({ code: 0 });
   expect(mountAt(mnt)?.options).toMatch(/^rw,noexec,/);
-  await cluster.cfsMust(["mount", "--upgrade", "--dev", mnt]);
+  const upgrade = async (...flags: string[]): Promise<string | undefined> => {
+    const words = programArguments(["mount", "--upgrade", ...flags, mnt]);
+    expect(await cluster.run("env", ["-u", "CFS_MOUNT_WRITE_BEHIND", process.execPath, ...words])).toMatchObject({ code: 0 });
+    const answer = await queryMount({ mountpoint: mnt, options: "" });
+    return answer.kind === "answers" ? answer.status.whyChangesWait : answer.kind;
+  };
+  expect(await upgrade("--dev")).toContain("an earlier release");
+  expect(await upgrade("--write-behind")).toBeUndefined();
   expect(mountAt(mnt)?.options).toMatch(/^rw,nosuid,noexec,/);
 });

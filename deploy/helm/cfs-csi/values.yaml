@@ -49,6 +49,8 @@ node:
   # The mount of a node keeps the cache with which it began, until the node is drained.
   # With passthrough, the kernel reads large files from the cache, and verifies no checksum.
   cache: { hostPath: "", size: 100Gi, passthrough: false }
+  # close and changes of names do not wait for the servers. Only fsync makes them durable then.
+  writeBehind: false
 
 keeper:
   # A keeper that is told to stop leaves as soon as no mount needs it. After this time it is killed.

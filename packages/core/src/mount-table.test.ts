@@ -12,6 +12,12 @@ function folder(): string {
   return path;
 }
 
+test("a mount with a block device has the type of one without", () => {
+  expect(listMounts("a:1:/b /m fuseblk.cfs rw 0 0")).toEqual([
+    { source: "a:1", subdir: "/b", mountpoint: "/m", type: "fuse.cfs", options: "rw", hasBlockDevice: true },
+  ]);
+});
+
 test("blanks, line ends and letters beyond ASCII in the table", () => {
   const text = "10.0.0.5:9400 /mnt/my\\040files\\012ü fuse.cfs rw,user_id=7 0 0\ntmpfs /tmp tmpfs rw 0 0\n";
   expect(listMounts(text)).toEqual([

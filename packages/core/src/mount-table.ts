@@ -13,7 +13,10 @@ import { CfsError } from "./errors.ts";
 export interface MountEntry {
   readonly source: string;
   readonly mountpoint: string;
+  /** "fuse.SUBTYPE" also where the kernel says "fuseblk.SUBTYPE". */
   readonly type: string;
+  /** The kernel says so. It reports sync(2) and umount(2) only to such a FUSE mount. */
+  readonly hasBlockDevice?: true;
   readonly options: string;
   /** Of a cfs mount that shows a directory below the root. `source` has only its servers. */
   readonly subdir?: string;
@@ -33,10 +36,17 @@ export function unescapeOctal(text: string): string {
 export function listMounts(text: string = readFileSync("/proc/self/mounts", "utf8")): MountEntry[] {
   const entries: MountEntry[] = [];
   for (const line of text.split("\n")) {
-    const [source, mountpoint, type, options] = line.split(" ");
-    if (source !== undefined && mountpoint !== undefined && type !== undefined) {
+    const [source, mountpoint, shownType, options] = line.split(" ");
+    if (source !== undefined && mountpoint !== undefined && shownType !== undefined) {
+      const type = shownType.replace(/^fuseblk\./, "fuse.");
       const origin = type === "fuse.cfs" ? splitSource(unescapeOctal(source)) : { source: unescapeOctal(source) };
-      entries.push({ ...origin, mountpoint: unescapeOctal(mountpoint), type, options: options ?? "" });
+      entries.push({
+        ...origin,
+        mountpoint: unescapeOctal(mountpoint),
+        type,
+        options: options ?? "",
+        ...(type !== shownType && { hasBlockDevice: true }),
+      });
     }
   }
   return entries;

@@ -103,3 +103,23 @@ test("a direct write of a file with O_DSYNC waits; one from the page cache does 
   await turn();
   expect(bench.kernel.reply(4).error).toBe(0);
 });
+
+test.each([
+  ["create for writing", opcode.create, body([4, 1], [4, 0o100644], [4, 0], [4, 0], "new"), false, false],
+  ["create for reading", opcode.create, body([4, 0], [4, 0o100644], [4, 0], [4, 0], "new"), false, true],
+  ["mkdir", opcode.mkdir, body([4, 0o755], [4, 0], "dir"), false, true],
+  ["chmod of a closed file", opcode.setattr, Buffer.concat([body([4, 1]), Buffer.alloc(84)]), false, true],
+  ["chmod before the close", opcode.setattr, Buffer.concat([body([4, 1]), Buffer.alloc(84)]), true, false],
+  ["close of a reader", opcode.flush, body([8, 1], [4, 0], [4, 0], [8, 0]), false, false],
+  ["close of a writer", opcode.flush, body([8, 1], [4, 0], [4, 0], [8, 0]), true, true],
+])("where the kernel reports no sync: %s", async (_, code, bytes, isOpenForWriting, waits) => {
+  const bench = begin({ missesSyncs: true });
+  const durable = Promise.withResolvers<void>();
+  Object.assign(bench.vfs, { whenDurable: () => durable.promise, isOpenForWriting: () => isOpenForWriting, flush: () => undefined });
+  bench.kernel.send({ opcode: code, unique: 2, body: bytes });
+  await turn();
+  expect(bench.kernel.replies.length === 0).toBe(waits);
+  durable.resolve();
+  await turn();
+  expect(bench.kernel.reply(2).error).toBe(0);
+});

@@ -50,12 +50,6 @@ export function idsOf(threadId: number): { readonly uid: number; readonly gid: n
   return status === null ? null : { uid: idOf("Uid"), gid: idOf("Gid") };
 }
 
-/** The arguments of the thread's process. Null if it runs another program, or cannot be seen. */
-export function argumentsOf(threadId: number, program: string): readonly string[] | null {
-  if (threadId <= 0 || !isOurProc() || readProc(threadId, "comm") !== `${program}\n`) return null;
-  return readProc(threadId, "cmdline")?.split("\0").slice(1) ?? null;
-}
-
 /** Bits of capabilities(7). */
 const capability = { fowner: 1n << 3n, sysAdmin: 1n << 21n };
 

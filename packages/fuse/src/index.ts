@@ -1,4 +1,5 @@
 /** FUSE: a Vfs as a mounted file system of this machine. */
+export { startAbortGuard } from "./abort-guard.ts";
 export type { Awaited } from "./awaited-change.ts";
 export type { Device } from "./device.ts";
 export type { Negotiated } from "./init.ts";
@@ -11,5 +12,4 @@ export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";
 export { KeptRequests } from "./kept-requests.ts";
-export { argumentsOf } from "./callers.ts";
 export { typeBitsByKind } from "./protocol.ts";

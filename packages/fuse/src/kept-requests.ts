@@ -16,6 +16,7 @@ import type { FuseLayout } from "@cfs/native";
 import { dropUnfinishedHandles } from "@cfs/vfs";
 import type { HandOver, Shelf, ShelfRecord } from "@cfs/vfs";
 import type { Device, DeviceHandlers, NotifyLane } from "./device.ts";
+import { EarlyRequests, holdsMachine } from "./early-requests.ts";
 import { errno } from "./errno.ts";
 import { isEffectOf } from "./made-changes.ts";
 import { inHeaderBytes, opcode, outHeaderBytes, unanswered, writeInBytes } from "./protocol.ts";
@@ -52,6 +53,9 @@ export class KeptRequests implements Device {
   #offset = 0;
   #isInherited = false;
   #isReading = false;
+  #early: EarlyRequests | null = null;
+  /** The mount has ended with this errno before `serve`. */
+  #earlyEnd: number | null = null;
   #onFlushed: (() => void) | null = null;
 
   constructor(parts: KeptRequestsParts) {
@@ -121,9 +125,36 @@ export class KeptRequests implements Device {
     return new Set(keys.filter((_, index) => results[index] === 0 || results[index] === errno.EINVAL));
   }
 
+  /** Between `collect` and `serve`: from now on, no sync and no unmount waits for the session. */
+  refuseSyncs(): void {
+    const { clock, device } = this.#parts;
+    const { requestsOffset, lengthsOffset, slotBytes } = this.layout;
+    const refuse = (key: number, number: number): void => {
+      this.#forget(key);
+      // It fails only when the mount has ended.
+      this.notify(errorReply(key, number)).catch(() => undefined);
+    };
+    const early = (this.#early = new EarlyRequests({
+      clock,
+      refuse,
+      keep: (key, code, bytes) => this.#requests.put(key, [0, code], bytes),
+    }));
+    for (const { key, values } of this.#requests.all()) if (holdsMachine.has(values[1] ?? 0)) refuse(key, errno.EIO);
+    device.start({
+      onEnd: (number) => (this.#isReading ? this.#handlers?.onEnd(number) : void (this.#earlyEnd = number)),
+      onBatch: (count) => {
+        if (this.#isReading) return this.#handlers?.onBatch(count);
+        for (let slot = 0; slot < count; slot++)
+          early.take(Buffer.from(this.memory, requestsOffset + slot * slotBytes, this.#word(lengthsOffset, slot)));
+      },
+    });
+  }
+
   /** Gives the collected requests to the session, and then those of the kernel. */
   async serve(onRefused: () => void): Promise<void> {
     const { clock, logger, device } = this.#parts;
+    if (this.#early !== null) device.pause();
+    const withoutAnswer = this.#early?.close() ?? [];
     const [all, untilMs] = [this.#requests.all(), clock.monotonicMs() + allAloneMs];
     for (const record of all) {
       const { key, values, bytes } = record;
@@ -139,8 +170,12 @@ export class KeptRequests implements Device {
       } else if (tries > 0) await this.#tryAlone(record, code === opcode.setlkw ? 0 : Math.min(aloneMs, untilMs - clock.monotonicMs()));
     }
     for (const record of all) if (record.values[0] === 0) this.#try(record);
+    for (const bytes of withoutAnswer) this.#give(bytes);
     this.#isReading = true;
-    if (this.#handlers !== null) device.start(this.#handlers);
+    if (this.#handlers === null) return;
+    if (this.#earlyEnd !== null) this.#handlers.onEnd(this.#earlyEnd);
+    else if (this.#early !== null) device.resume();
+    else device.start(this.#handlers);
   }
 
   async #tryAlone(record: ShelfRecord, waitMs: number): Promise<void> {
@@ -155,9 +190,15 @@ export class KeptRequests implements Device {
   }
 
   #try({ key, values: [tries = 0, code = 0], bytes }: ShelfRecord): void {
+    // The new record may take the place of these bytes.
+    const request = bytes.slice();
+    this.#requests.put(key, [tries + 1, code], request);
+    this.#give(request);
+  }
+
+  #give(request: Uint8Array): void {
     const { requestsOffset, lengthsOffset } = this.layout;
-    this.#bytes.set(bytes, requestsOffset);
-    this.#requests.put(key, [tries + 1, code], bytes);
+    this.#bytes.set(request, requestsOffset);
     this.#words[lengthsOffset >>> 2] = this.#word(requestsOffset, 0);
     this.#isInherited = true;
     this.#handlers?.onBatch(1);
@@ -169,7 +210,7 @@ export class KeptRequests implements Device {
     for (const { key, values, bytes } of this.#requests.all()) this.#requests.put(key, values.with(0, 0), bytes);
   }
 
-  /** Nothing is read before `serve`. */
+  /** The session gets nothing before `serve`. */
   start(handlers: DeviceHandlers): void {
     this.#handlers = {
       onEnd: (number) => handlers.onEnd(number),

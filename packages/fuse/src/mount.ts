@@ -5,8 +5,9 @@
  */
 import { realpath } from "node:fs/promises";
 import type { CallFigures, Clock, Logger } from "@cfs/core";
-import { FuseDevice, fuseMount, fuseUnmount, type FuseMountOptions, type FuseUnmountOptions } from "@cfs/native";
+import { FuseDevice, fuseMountForSyncs, fuseUnmount, type FuseMountOptions, type FuseUnmountOptions } from "@cfs/native";
 import type { Vfs } from "@cfs/vfs";
+import { startAbortGuard } from "./abort-guard.ts";
 import { MeasuredDevice } from "./measured-device.ts";
 import type { SessionOptions } from "./options.ts";
 import { setReadAhead } from "./readahead.ts";
@@ -20,7 +21,7 @@ export interface MountParts {
   readonly calls?: CallFigures | undefined;
 }
 
-export interface MountOptions extends Omit<FuseMountOptions, "readOnly" | "defaultPermissions">, SessionOptions {
+export interface MountOptions extends Omit<FuseMountOptions, "readOnly" | "defaultPermissions" | "hasBlockDevice">, SessionOptions {
   /** Read-ahead in bytes, set through sysfs; needs root, otherwise the kernel's 128 KiB stay. Default 8 MiB; 0 leaves it alone. */
   readonly readAheadBytes?: number;
 }
@@ -36,7 +37,7 @@ export interface FuseMount {
 
 export async function mountFuse(parts: MountParts, options: MountOptions): Promise<FuseMount> {
   const mountpoint = await realpath(options.mountpoint);
-  const fd = await fuseMount({ ...options, mountpoint });
+  const { fd } = await fuseMountForSyncs({ ...options, mountpoint });
   let session: FuseSession | null = null;
   try {
     const kernel = new FuseDevice({ fd, ownsFd: true, maxWriteBytes: options.maxWriteBytes ?? 1 << 20 });
@@ -54,6 +55,9 @@ export async function mountFuse(parts: MountParts, options: MountOptions): Promi
   const readAheadBytes = options.readAheadBytes ?? 8 << 20;
   if (readAheadBytes > 0) await setReadAhead(mountpoint, readAheadBytes, parts.logger);
   const mounted = session;
+  const guard = startAbortGuard(mountpoint, parts.logger);
+  // It never rejects.
+  mounted.ended.then(() => guard.close()).catch(() => undefined);
   return {
     mountpoint,
     session: mounted,

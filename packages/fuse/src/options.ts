@@ -47,6 +47,11 @@ export interface SessionOptions {
   readonly readOnly?: boolean;
   /** Changes that are answered only when they are durable. Default "none". */
   readonly awaited?: Awaited;
+  /**
+   * The kernel reports no sync. So a change is answered only when it is durable, or else the close
+   * of its file is. Default false.
+   */
+  readonly missesSyncs?: boolean;
   /** While it says false, all changes and closes are answered so. Default null: it never does. */
   readonly areChangesKept?: (() => boolean) | null;
   /** The mount has default_permissions, so that access(2) need not be asked. Default true. */
@@ -124,6 +129,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     mayShutDown: options.mayShutDown ?? true,
     readOnly: options.readOnly ?? false,
     awaited: options.awaited ?? "none",
+    missesSyncs: options.missesSyncs ?? false,
     areChangesKept: options.areChangesKept ?? null,
     defaultPermissions: options.defaultPermissions ?? true,
     presented: options.presented ?? null,

@@ -23,7 +23,8 @@ export async function setReadAhead(mountpoint: string, bytes: number, logger: Lo
   try {
     const device = deviceOfMount(await readFile("/proc/self/mountinfo", "utf8"), mountpoint);
     if (device === null) throw new Error(`${mountpoint} is not in /proc/self/mountinfo`);
-    await writeFile(`/sys/class/bdi/${device}/read_ahead_kb`, String(Math.floor(bytes / 1024)));
+    // Only a mount with a block device has a major number.
+    await writeFile(`/sys/class/bdi/${device}${device.startsWith("0:") ? "" : "-fuseblk"}/read_ahead_kb`, String(Math.floor(bytes / 1024)));
     return true;
   } catch (reason) {
     logger.info("the read-ahead of the mount could not be raised", {

@@ -343,10 +343,8 @@ export class FuseSession {
   }
 
   #dispatchOther(code: number): void {
-    const request = this.#request;
     if (code === opcode.init) this.#init();
     else if (code === opcode.interrupt) this.#interrupt();
-    else if (code === opcode.destroy) this.#replies.empty(request.uniqueLow, request.uniqueHigh);
     else if (code !== opcode.notifyReply) throw new CfsError("NOT_IMPLEMENTED", `FUSE opcode ${code}`);
   }
 

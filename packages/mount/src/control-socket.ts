@@ -58,6 +58,8 @@ export interface MountStatus extends Partial<SessionTroubles>, Partial<WorkerHis
   /** The cache on a local disk, or null. A mount of an earlier release lacks the field. */
   readonly cache?: CacheStatus | null;
   readonly readOnly: boolean;
+  /** Why `close` and changes of names wait for the servers. Empty or missing if they do not. */
+  readonly whyChangesWait?: string;
   /** Flags of mount(8) that the mount began with. */
   readonly flags: readonly MountFlag[];
   readonly residentBytes: number;

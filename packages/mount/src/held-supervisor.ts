@@ -10,9 +10,9 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { closeSync, mkdirSync, readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { fuseUnmount, makeMemoryFile, supervisorPath } from "@cfs/native";
+import { fuseMount, fuseUnmount, makeMemoryFile, supervisorPath } from "@cfs/native";
 import { queryMount } from "./control-socket.ts";
-import { checkMount, mountInKernel, whenServing } from "./mount.ts";
+import { checkMount, kernelOptions, whenServing } from "./mount.ts";
 import type { MountOptions } from "./mount.ts";
 import { runDirectory, supervisorSocket } from "./socket-paths.ts";
 import { workerCommand } from "./worker-command.ts";
@@ -22,6 +22,8 @@ export interface MountDescriptors {
   readonly handOver: number;
 }
 
+/** sync(2) of the whole machine would wait for as long as the mount has no worker. */
+const whyNoSyncs = "it outlives its processes";
 const lookMs = 20;
 const endLooksMax = 100;
 
@@ -31,10 +33,15 @@ export class HeldSupervisor {
   readonly #mountpoint: string;
   readonly #child: ChildProcess;
 
-  private constructor(mountpoint: string, { fuse, handOver }: MountDescriptors, lockFd: number, how: "new" | "resume") {
+  private constructor(
+    { mountpoint, hasWriteBehind }: MountOptions,
+    { fuse, handOver }: MountDescriptors,
+    lockFd: number,
+    how: "new" | "resume",
+  ) {
     mkdirSync(runDirectory(), { recursive: true, mode: 0o700 });
     this.#mountpoint = mountpoint;
-    this.#child = spawn(supervisorPath, [supervisorSocket(mountpoint), ...workerCommand()], {
+    this.#child = spawn(supervisorPath, [supervisorSocket(mountpoint), ...workerCommand(hasWriteBehind)], {
       stdio: ["ignore", "ignore", "inherit", fuse, how === "new" ? "ipc" : "ignore", "ignore", handOver, lockFd],
       env: { ...process.env, CFS_HELD: how },
       detached: true,
@@ -52,20 +59,20 @@ export class HeldSupervisor {
     const mountpoint = await checkMount(options);
     await using undo = new AsyncDisposableStack();
     const handOver = undo.adopt(makeMemoryFile(), closeSync);
-    const fuse = await mountInKernel({ ...options, mountpoint });
+    const fuse = await fuseMount(kernelOptions({ ...options, mountpoint }));
     undo.defer(() => fuseUnmount(mountpoint, { lazy: true }));
     const descriptors = { fuse: undo.adopt(fuse, closeSync), handOver };
-    const supervisor = new HeldSupervisor(mountpoint, descriptors, lockFd, "new");
+    const supervisor = new HeldSupervisor({ ...options, mountpoint }, descriptors, lockFd, "new");
     undo.defer(() => supervisor.kill());
-    await whenServing(supervisor.#child, { ...options, mountpoint }, null, signal);
+    await whenServing(supervisor.#child, { ...options, mountpoint }, { changesPath: null, whyNoSyncs }, signal);
     supervisor.#child.disconnect();
     undo.move();
     return { descriptors, supervisor };
   }
 
   /** Its first worker goes on as after the death of a worker, with the options of the mount. */
-  static resume(mountpoint: string, descriptors: MountDescriptors, lockFd: number): HeldSupervisor {
-    return new HeldSupervisor(mountpoint, descriptors, lockFd, "resume");
+  static resume(options: MountOptions, descriptors: MountDescriptors, lockFd: number): HeldSupervisor {
+    return new HeldSupervisor(options, descriptors, lockFd, "resume");
   }
 
   kill(): Promise<void> {

@@ -15,7 +15,8 @@ import { openChangesFile } from "@cfs/client";
 import type { CacheOptions, GatewayCard } from "@cfs/client";
 import { CfsError, formatServers, isInside, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { Address, LogLevel, MountEntry } from "@cfs/core";
-import { fuseMount, fuseUnmount, supervisorPath } from "@cfs/native";
+import { fuseMountForSyncs, fuseUnmount, supervisorPath } from "@cfs/native";
+import type { FuseMountOptions, SyncedMount } from "@cfs/native";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { TraceOptions } from "@cfs/traces";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
@@ -57,6 +58,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   readonly cache?: CacheOptions | undefined;
   /** The mount packs and encodes large writes to a cluster itself. */
   readonly hasDirectWrites: boolean;
+  /** Changes and closes do not wait for the servers, even if the kernel reports no sync. */
+  readonly hasWriteBehind?: boolean | undefined;
   /** So many data threads may start. Default: by the cores. */
   readonly dataThreads?: number | undefined;
   /** The mount outlives its worker. */
@@ -233,35 +236,41 @@ async function mountAndServe(options: MountOptions, log: number | null, isForegr
   }
 }
 
-/** Returns the descriptor of the device. */
-export function mountInKernel(options: MountOptions): Promise<number> {
-  return fuseMount({
-    source: formatServers(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
+/** The source is also the path of a device node, whose first name has 255 bytes at most. */
+function shownServers(server: ServerAddress): string {
+  const all = formatServers(server);
+  const end = all.length < 255 ? -1 : all.lastIndexOf(",", 254);
+  return end < 0 ? all : all.slice(0, end);
+}
+
+export function kernelOptions(options: MountOptions): FuseMountOptions {
+  return {
+    source: shownServers(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
     mountpoint: options.mountpoint,
     readOnly: options.readOnly,
     allowOther: options.allowOther,
     noDev: !options.allowDevices,
     noSuid: !options.allowSetId,
     flags: options.flags,
-  });
+  };
 }
 
 async function mountThenServe(options: MountOptions, log: number | null, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
   const { mountpoint } = options;
-  const fd = await mountInKernel(options);
+  const mounted = await fuseMountForSyncs(kernelOptions(options));
   try {
-    return await startWorker(options, fd, log ?? (isForeground ? "inherit" : "ignore"), isForeground, signal);
+    return await startWorker(options, mounted, log ?? (isForeground ? "inherit" : "ignore"), isForeground, signal);
   } catch (reason) {
     await fuseUnmount(mountpoint, { lazy: true }).catch(() => undefined);
     throw reason;
   } finally {
-    closeSync(fd);
+    closeSync(mounted.fd);
   }
 }
 
 async function startWorker(
   options: MountOptions,
-  fd: number,
+  { fd, whyNoSyncs, namespaceFd }: SyncedMount,
   log: number | "inherit" | "ignore",
   isForeground: boolean,
   signal: AbortSignal,
@@ -271,13 +280,14 @@ async function startWorker(
   using changes = hasSupervisor && !options.readOnly ? openChangesFile() : null;
   const [program = "", ...words] = [...(hasSupervisor ? [supervisorPath, supervisorSocket(options.mountpoint)] : []), ...workerCommand()];
   const worker = spawn(program, words, {
-    stdio: ["ignore", log, log, fd, "ipc", changes?.fd ?? "ignore"],
+    // The supervisor has a use for the descriptors 6 and 7.
+    stdio: ["ignore", log, log, fd, "ipc", changes?.fd ?? "ignore", "ignore", "ignore", namespaceFd ?? "ignore"],
     detached: !isForeground,
     cwd: "/",
   });
   const ended = new Promise<number>((resolve) => worker.once("exit", (code, signal) => resolve(signal ? 128 : (code ?? 1))));
   try {
-    await whenServing(worker, options, changes?.path ?? null, signal);
+    await whenServing(worker, options, { changesPath: changes?.path ?? null, whyNoSyncs }, signal);
   } catch (reason) {
     worker.kill("SIGKILL");
     throw reason;
@@ -290,11 +300,11 @@ async function startWorker(
 export async function whenServing(
   worker: ChildProcess,
   options: MountOptions,
-  changesPath: string | null,
+  found: Pick<WorkerConfig, "changesPath" | "whyNoSyncs">,
   signal: AbortSignal,
 ): Promise<void> {
   const { allowOther: _other, allowDevices: _devices, allowSetId: _setId, hasSupervisor: _supervisor, logFile: _log, ...own } = options;
-  const config: WorkerConfig = { ...own, changesPath, serverUids: [] };
+  const config: WorkerConfig = { ...own, ...found, serverUids: [] };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();
@@ -352,6 +362,12 @@ export async function unmountCfs(path: string, options: UnmountOptions): Promise
   const held = await holdMount(mount);
   try {
     if (!options.lazy) await untilServerIsBack(mount, options);
+    using clock = new SteadyClock(systemClock());
+    // A mount needs some seconds to notice that its network is gone. umount(2) may wait too.
+    if (!options.lazy && held.answer.kind === "answers" && held.answer.status.undurableCommands > 0) {
+      const remark = `${mount.mountpoint} is unmounted, and ${held.answer.status.server} lacks its last changes; waiting for it`;
+      clock.after(silentWaitMs, () => options.onWaiting(remark));
+    }
     await unmountKernel(mount.mountpoint, options.lazy);
     const last = options.lazy ? null : await untilWorkerEnded(held, options);
     const countBefore = held.answer.kind === "answers" ? held.answer.status.conflictCount : 0;
@@ -411,13 +427,10 @@ export function mountNamed(wanted: string, advice: string): MountEntry {
   throw new CfsError("INVALID", `${path} is not a mount point`, { details: { next: "see: cfs status" } });
 }
 
-async function untilWorkerEnded({ answer, ended }: HeldMount, { timeoutMs, onWaiting }: UnmountOptions): Promise<LastStatus | null> {
+async function untilWorkerEnded({ answer, ended }: HeldMount, { timeoutMs }: UnmountOptions): Promise<LastStatus | null> {
   if (answer.kind !== "answers") return null;
   using clock = new SteadyClock(systemClock());
   const { pid, mountpoint, undurableCommands, server } = answer.status;
-  // A mount needs some seconds to notice that its network is gone.
-  if (undurableCommands > 0)
-    clock.after(silentWaitMs, () => onWaiting(`${mountpoint} is unmounted, and ${server} lacks its last changes; waiting for it`));
   const isLate = new Promise<boolean>((resolve) => void clock.after(timeoutMs, () => resolve(true)));
   if (!(await Promise.race([ended.then(() => false), isLate]))) return await ended;
   const next = `check that ${server} answers, and that no bind mount or container has a copy of this mount`;

@@ -9,6 +9,7 @@ import type { FuseSession, Negotiated } from "@cfs/fuse";
 import { FuseDevice, SharedMemory } from "@cfs/native";
 import { keptMemoryBytes, readKept } from "@cfs/session/client";
 import { handOverAreas } from "@cfs/vfs";
+import { syncPatienceMs } from "./bounded-syncs.ts";
 import { workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
 import type { WorkerControl } from "./worker-control.ts";
@@ -30,6 +31,7 @@ export class TakeOver {
   readonly keeping: Keeping;
   readonly #parts: TakeOverParts;
   #forgotten: Promise<void> | null = null;
+  #cancelRefusal: (() => void) | null = null;
 
   /** `changesPath`: of the descriptor for kept changes, if there is one. */
   constructor(parts: TakeOverParts, changesPath: string | null) {
@@ -40,8 +42,8 @@ export class TakeOver {
     this.keeping = keepChangesIn(SharedMemory.partOf(fd, offsetBytes, keptMemoryBytes), changesPath);
   }
 
-  /** Before the worker connects. */
-  async prepare(control: Pick<WorkerControl, "waits" | "inherits">): Promise<Supervised> {
+  /** Before the worker connects. `getsSyncs`: the kernel reports them. */
+  async prepare(control: Pick<WorkerControl, "waits" | "inherits">, getsSyncs: boolean): Promise<Supervised> {
     const { supervision, clock, logger } = this.#parts;
     const onWaiting = (reason: string): void => control.waits(reason);
     const supervised = { handOver: supervision.handOver, isResumed: supervision.isResumed, keeping: this.keeping, onWaiting };
@@ -58,6 +60,7 @@ export class TakeOver {
     }
     control.inherits(readKept(this.keeping.kept.memory)?.changes.length ?? 0);
     await this.requests.collect(this.keeping.kept.inventory());
+    if (getsSyncs) this.#cancelRefusal = clock.after(syncPatienceMs, () => this.requests.refuseSyncs());
     await waitAtMost(clock, forgetMs, (this.#forgotten = forgetInheritedCaches(this.requests, clock)));
     return supervised;
   }
@@ -73,6 +76,7 @@ export class TakeOver {
       if (supervision.history.lastRestart?.cause === "upgrade") supervision.count("upgradeCount");
       supervision.wish("restart");
     }
+    this.#cancelRefusal?.();
     const onDropped = session.inherit(vfs.openForWriting);
     await this.requests.serve(() => supervision.count("refusedCount"));
     // They never reject.

@@ -69,7 +69,11 @@ export async function checkTakeOver(text: string): Promise<void> {
 }
 
 /** Returns when the new worker serves. */
-export async function upgradeMount(path: string, signal: AbortSignal): Promise<{ before: MountStatus; after: MountStatus }> {
+export async function upgradeMount(
+  path: string,
+  addsWriteBehind: boolean,
+  signal: AbortSignal,
+): Promise<{ before: MountStatus; after: MountStatus }> {
   const mount = mountNamed(resolve(path), "upgrade that: cfs mount --upgrade");
   const failure = (code: CfsError["code"], why: string, next: string): CfsError =>
     new CfsError(code, `${mount.mountpoint} was not upgraded: ${why}`, { details: { next } });
@@ -83,7 +87,7 @@ export async function upgradeMount(path: string, signal: AbortSignal): Promise<{
   if ((before.workerPid ?? before.pid) === before.pid && before.state !== "starting")
     throw failure("NOT_SUPPORTED", "it has no supervisor", again);
   if (before.state !== "connected") throw failure("BUSY", `it is ${before.state}`, "try again when it is connected: cfs status");
-  order({ upgrade: workerCommand() });
+  order({ upgrade: workerCommand(addsWriteBehind) });
   for (const untilMs = performance.now() + upgradeMs; performance.now() < untilMs;) {
     await delay(pollMs, undefined, { signal });
     const last = await Promise.race([ended, Promise.resolve("runs" as const)]);

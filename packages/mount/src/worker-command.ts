@@ -9,6 +9,10 @@ import { fileURLToPath } from "node:url";
  */
 const workerHeap = ["--initial-old-space-size=128", "--max-old-space-size=192"];
 
-export function workerCommand(): string[] {
-  return [process.execPath, ...process.execArgv, ...workerHeap, fileURLToPath(new URL("./worker-main.ts", import.meta.url))];
+export const writeBehindWord = "--write-behind";
+
+/** `addsWriteBehind`: for a worker that takes over a mount which lacks that option. */
+export function workerCommand(addsWriteBehind = false): string[] {
+  const program = fileURLToPath(new URL("./worker-main.ts", import.meta.url));
+  return [process.execPath, ...process.execArgv, ...workerHeap, program, ...(addsWriteBehind ? [writeBehindWord] : [])];
 }

@@ -14,6 +14,7 @@ import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
 import { reportDeath } from "./death-notice.ts";
 import { isHeldMount, Supervision } from "./supervision.ts";
 import { checkTakeOver, keepServerUser } from "./upgrade.ts";
+import { writeBehindWord } from "./worker-command.ts";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
 
@@ -87,7 +88,9 @@ function stopIfAsked(): void {
   stopCounts.obeyed = count;
 }
 
-async function main([flag, argument = ""]: readonly string[]): Promise<void> {
+async function main(words: readonly string[]): Promise<void> {
+  const [flag, argument = ""] = words.filter((word) => word !== writeBehindWord);
+  const added = words.includes(writeBehindWord) ? { hasWriteBehind: true } : {};
   if (flag === "--check") {
     const failure = await checkTakeOver(argument).then(
       () => "",
@@ -103,7 +106,7 @@ async function main([flag, argument = ""]: readonly string[]): Promise<void> {
   supervision = Supervision.find();
   // A worker that takes over may have no socket while it waits, and the timers of a Clock hold no process.
   setInterval(() => undefined, 3_600_000);
-  if (supervision?.isResumed === true) await serve(supervision.handOver.fact("config") as WorkerConfig);
+  if (supervision?.isResumed === true) await serve({ ...(supervision.handOver.fact("config") as WorkerConfig), ...added });
   else process.once("message", (config: WorkerConfig) => void serve(config).catch(crash));
 }
 

@@ -6,13 +6,14 @@ import { connectVfs, dataThreadsStatus, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, formatServers, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
-import { FuseSession, setReadAhead } from "@cfs/fuse";
+import { FuseSession, setReadAhead, startAbortGuard } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { startTraces } from "@cfs/traces";
 import { BrowsingVfs, SnapshotFiles, subtreeVfs, tracedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings, HandOver, Vfs } from "@cfs/vfs";
-import { startAbortGuard } from "./abort-guard.ts";
+import { withBoundedSyncs } from "./bounded-syncs.ts";
+import type { BoundedSyncsParts } from "./bounded-syncs.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
 import { startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
@@ -23,7 +24,6 @@ import type { MountOptions } from "./mount.ts";
 import { Passthrough } from "./passthrough.ts";
 import { isHeldMount, noHistory, workerFds } from "./supervision.ts";
 import type { Supervision } from "./supervision.ts";
-import { withSyncingPrograms } from "./syncing-programs.ts";
 import { TakeOver } from "./take-over.ts";
 import { tenantDepth } from "./tenant-paths.ts";
 import { WorkerControl } from "./worker-control.ts";
@@ -34,6 +34,8 @@ export interface WorkerConfig extends Omit<MountOptions, "allowOther" | "allowDe
   readonly changesPath: string | null;
   /** It also accepts the servers of these users. Missing in a mount that 0.5.0 has made. */
   readonly serverUids?: readonly number[];
+  /** Empty if the kernel reports syncs and the unmount. A mount that 0.5.0 has made lacks it. */
+  readonly whyNoSyncs?: string;
 }
 
 /** What the worker answers, once. */
@@ -72,7 +74,7 @@ export async function startWorker(
   // A held mount outlives its supervisor, so nothing may end it then.
   const guard = control.isInTree && !isHeldMount ? startAbortGuard(config.mountpoint, logger, supervision?.pid) : null;
   const takeOver = supervision && new TakeOver({ supervision, clock, logger }, config.changesPath);
-  const supervised = await takeOver?.prepare(control);
+  const supervised = await takeOver?.prepare(control, config.whyNoSyncs === "");
   const metrics = await serveMetrics(config, logger, supervision);
   const traces = await startTraces(logger, { ...config, service: "cfs-mount", fields: { mountpoint: config.mountpoint } });
   const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
@@ -91,7 +93,7 @@ export async function startWorker(
   const notice = supervision && !isHeldMount ? startDeathNotice(supervision.pid, { ...config, clientId: remote.clientId }, logger) : null;
   const { shown, browsing, passthrough } = await shownVfs(connected, clock, config, supervision?.handOver);
   const [device, kept] = [takeOver?.device ?? new FuseDevice({ fd: workerFds.fuse, ownsFd: true }), takeOver?.requests];
-  const served = tracedVfs(withSyncingPrograms({ vfs: shown, clock, writeBack: () => remote.onFlush() }));
+  const served = tracedVfs(withBoundedSyncs({ vfs: shown, clock, logger, ...syncPartsOf(connected) }));
   const session = new FuseSession(
     { vfs: served, device: metrics?.measure(kept ?? device, connected, clock) ?? kept ?? device, kept, clock, logger },
     { ...fuseOptions(config, connected), passthrough: passthrough !== null },
@@ -108,7 +110,7 @@ export async function startWorker(
     () => mountStatus(config, connected, isEvicted() ? evictedReason : session.isShutDown ? shutDownReason : null),
     async (words) => takeOver?.leaveTo(words, connected),
   );
-  logger.info("mounted", { mountpoint: config.mountpoint, server: formatServers(config.server) });
+  logger.info("mounted", { mountpoint: config.mountpoint, server: formatServers(config.server), ...waitsOf(config) });
   const ended = session.ended.then(async () => {
     supervision?.wish("end");
     for (const watcher of [guard, notice]) watcher?.close();
@@ -147,6 +149,25 @@ function endWithSession(remote: ConnectedVfs["remote"], session: FuseSession, ha
   };
   if (remote.clientId !== first) shutDown();
   return () => remote.clientId !== first;
+}
+
+function syncPartsOf(connected: ConnectedVfs): Pick<BoundedSyncsParts, "writeBack" | "progress" | "awayMs"> {
+  const { remote } = connected;
+  return {
+    writeBack: () => remote.onFlush(),
+    // Later changes pass those of a dark shard, for which a sync may be waiting.
+    progress: () => (remote.dark?.isEmpty === false ? 0 : remote.durableSeq),
+    awayMs: () => connected.waitingMs(),
+  };
+}
+
+function waitsOf({
+  readOnly,
+  hasWriteBehind,
+  whyNoSyncs = "an earlier release has made it",
+}: WorkerConfig): Pick<MountStatus, "whyChangesWait"> {
+  if (readOnly || hasWriteBehind === true || whyNoSyncs === "") return {};
+  return { whyChangesWait: `the kernel reports no sync to this mount, because ${whyNoSyncs}` };
 }
 
 function workerOf(config: WorkerConfig, connected: ConnectedVfs, session: FuseSession, ended: Promise<void>): Worker {
@@ -230,6 +251,7 @@ function fuseOptions(config: WorkerConfig, connected: ConnectedVfs): SessionOpti
     // open-files.ts.
     explicitInvalidation: config.cacheMode !== "none",
     awaited: awaitedChanges(config.flags),
+    missesSyncs: waitsOf(config).whyChangesWait !== undefined,
     // The holders of a mount keep its changes without a file.
     areChangesKept: config.readOnly
       ? null
@@ -257,6 +279,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, whyShutDown:
     dataThreads: dataThreadsStatus(connected.threads),
     cache: connected.cache?.status ?? null,
     clientId: remote.clientId,
+    ...waitsOf(config),
     ...troublesOf([connected]),
   };
 }

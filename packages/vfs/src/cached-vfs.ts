@@ -423,10 +423,10 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     return typeof scope === "number" ? this.ranged.sync(scope, own) : own;
   }
 
-  async syncAll(): Promise<void> {
+  async syncAll(isUnheard = false): Promise<void> {
     await (this.content.mapped.whenAllStored()?.then(() => this.content.atimes.sendAll()) ?? this.content.atimes.sendAll());
     if (!this.durability.isAllDurable) await this.durability.whenDurable();
-    const error = this.openFiles.errors.takeAnywhere();
+    const error = isUnheard ? null : this.openFiles.errors.takeAnywhere();
     if (error !== null) throw error;
   }
 

@@ -10,7 +10,7 @@ export PATH=$2:$PATH:/usr/sbin KUBECONFIG=$base/kubeconfig
 cd "$base"
 
 # The mounts of other tests must end when those unmount them.
-findmnt --raw --noheadings --output TARGET --types fuse,fuse.cfs,fuseblk,tmpfs,ext4,xfs,nsfs | { grep '^/tmp/' || true; } |
+findmnt --raw --noheadings --output TARGET --types fuse,fuse.cfs,fuseblk,fuseblk.cfs,tmpfs,ext4,xfs,nsfs | { grep '^/tmp/' || true; } |
   sort --reverse | while read -r path; do umount --lazy --no-canonicalize "$(printf %b "$path")" || true; done
 mkdir -p lib log cni pki settings
 mount --bind lib /var/lib

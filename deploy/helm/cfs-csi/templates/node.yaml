@@ -49,6 +49,10 @@ spec:
           env:
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: HOME, value: /var/lib/cfs }
+            {{- if .Values.node.writeBehind }}
+            # Not the flag, which an image of 0.5.0 would refuse.
+            - { name: CFS_MOUNT_WRITE_BEHIND, value: "1" }
+            {{- end }}
             {{- include "cfs-csi.addressEnv" . | nindent 12 }}
             {{- include "cfs-csi.identityEnv" . | nindent 12 }}
           {{- include "cfs-csi.probes" . | nindent 10 }}

@@ -9,10 +9,11 @@ import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parseDuration, UsageError } from "../input/parse.ts";
 import { type StateDirFlags, stateDirOption } from "../input/state-dir-option.ts";
+import { type WriteBehindFlags, writeBehindOption } from "../input/write-behind-option.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
-interface NodeFlags extends CacheFlags, EndpointFlags, ServerFlags, StateDirFlags, HttpFlags {
+interface NodeFlags extends CacheFlags, EndpointFlags, ServerFlags, StateDirFlags, HttpFlags, WriteBehindFlags {
   readonly nodeId: string;
   readonly keeperWait: number;
   readonly logLevel: LogLevel;
@@ -44,6 +45,7 @@ export function csiNodeCommand(ui: Ui): Command {
         .argParser(flag(parseDuration))
         .default(3_600_000, "1h"),
     )
+    .addOption(writeBehindOption())
     .addOption(httpOption())
     .addOption(logLevelOption());
   withPassthroughFlags(withCacheFlags(command));
@@ -54,7 +56,7 @@ export function csiNodeCommand(ui: Ui): Command {
       http: http ?? null,
       nodeId,
       stateDirectory: stateDir,
-      mount: { server, home: homedir(), logLevel, cache: mountCacheOf(flags) },
+      mount: { server, home: homedir(), logLevel, cache: mountCacheOf(flags), hasWriteBehind: flags.writeBehind },
       keeperWaitMs: keeperWait,
       logger: jsonLogger((line) => ui.stderr.write(line), logLevel),
       signal: ui.signal,

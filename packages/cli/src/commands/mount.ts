@@ -26,6 +26,7 @@ import { logLevelOption } from "../input/log-level-option.ts";
 import { flag, parseOwnerId, parsePath, type ServerAddress } from "../input/parse.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import { type WriteBehindFlags, writeBehindOption } from "../input/write-behind-option.ts";
 import { wordsOfFstab } from "../mount/dropped-words.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
 import { remountWith } from "../mount/remount.ts";
@@ -34,7 +35,7 @@ import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
-export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
+export interface MountFlags extends CacheFlags, TransportFlags, HttpFlags, KerberosFlags, TraceOptions, WriteBehindFlags {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -72,6 +73,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     cacheMode: flags.cacheMode,
     cache: mountCacheOf(flags),
     hasDirectWrites: flags.directWrites,
+    hasWriteBehind: flags.writeBehind,
     dataThreads: flags.dataThreads,
     hasSupervisor: flags.supervisor ?? true,
     uid: flags.uid ?? null,
@@ -134,17 +136,19 @@ function withdrawRights(mountpoint: string, flags: MountFlags, ui: Ui): void {
   );
 }
 
-const upgradeFlags: ReadonlySet<string> = new Set(["upgrade", "json", "suid", "dev"]);
+const upgradeFlags: ReadonlySet<string> = new Set(["upgrade", "json", "suid", "dev", "writeBehind"]);
 
 async function runUpgrade(path: string, flags: MountFlags, command: Command, ui: Ui): Promise<void> {
   const given = command.options.filter((option) => command.getOptionValueSource(option.attributeName()) === "cli");
   const other = given.find((option) => !upgradeFlags.has(option.attributeName()));
   if (other) command.error(`--upgrade keeps the options of the mount; leave out ${other.long}, or unmount and mount again`);
-  const { before, after } = await upgradeMount(path, ui.signal);
+  const { before, after } = await upgradeMount(path, flags.writeBehind === true, ui.signal);
   const { mountpoint, server, pid, workerPid, version } = after;
   if (/^0\.[0-5]\./.test(before.version ?? "")) withdrawRights(mountpoint, flags, ui);
   ui.result({ mountpoint, server, pid, workerPid, version, previousVersion: before.version }, () => {
     ui.print(`${shownText(mountpoint)} runs cfs ${version} now (worker ${workerPid}); it had ${before.version}`);
+    if (after.whyChangesWait !== undefined && before.whyChangesWait === undefined)
+      ui.print("close waits for the servers now; to end that, mount it again, or repeat this command with --write-behind");
   });
 }
 
@@ -193,6 +197,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
         .default("writethrough"),
     )
     .option("--no-direct-writes", "let the servers encode large writes; this machine then sends a third less")
+    .addOption(writeBehindOption())
     .addOption(dataThreadsOption())
     .option("--uid <number>", "show and store all files as owned by this user", flag(parseOwnerId))
     .option("--gid <number>", "show and store all files as owned by this group", flag(parseOwnerId))

@@ -1,6 +1,6 @@
 /**
  * `cfs umount-helper`: what /sbin/umount.fuse.cfs (deploy/mount.fuse.cfs) runs before it unmounts.
- * umount(2) does not wait for a FUSE mount, and its machine may be switched off right after it.
+ * umount(2) cannot fail when the servers are away, and does not wait while the mount has a copy.
  */
 import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";

@@ -62,6 +62,7 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
   nodirect_writes: (draft) => void (draft.directWrites = false),
+  write_behind: (draft) => void (draft.writeBehind = true),
   cache_passthrough: (draft) => void (draft.cachePassthrough = true),
   nocache_passthrough: (draft) => void (draft.cachePassthrough = false),
   nosupervisor: (draft) => void (draft.supervisor = false),

@@ -49,7 +49,7 @@ export function named(reason: unknown): never {
 async function configOf(directory: string, chosen: ServerAddress, flags: SmbFlags): Promise<SmbConfig> {
   const { server, path } = await clusterPath(directory, chosen);
   const subdir = parseSubdir(path);
-  const fixed = { dev: false, suid: false, cacheMode: "writethrough", directWrites: true } as const;
+  const fixed = { dev: false, suid: false, cacheMode: "writethrough", directWrites: true, writeBehind: true } as const;
   const { ro, http, logLevel, cacheDir, cacheSize } = flags;
   return {
     name: parseShareName(flags.name ?? (basename(subdir) || "cfs")),

@@ -137,7 +137,7 @@ export class NodeMounts {
 
   #resume(mount: HeldMount): HeldSupervisor {
     this.#parts.logger.info("a new supervisor takes the mount over", { device: mount.device });
-    return HeldSupervisor.resume(this.mountpoint, mount, this.#parts.lockFd);
+    return HeldSupervisor.resume(this.#parts.options, mount, this.#parts.lockFd);
   }
 
   #add(supervised: Supervised): void {

@@ -15,7 +15,7 @@ import { Targets } from "./targets.ts";
 export interface NodeOptions extends Pick<CsiServerOptions, "socketPath" | "http" | "logger"> {
   readonly nodeId: string;
   readonly stateDirectory: string;
-  readonly mount: Pick<MountOptions, "server" | "home" | "logLevel" | "cache">;
+  readonly mount: Pick<MountOptions, "server" | "home" | "logLevel" | "cache" | "hasWriteBehind">;
   /** After `signal`, it waits so long for a keeper. */
   readonly keeperWaitMs: number;
   /** Asks it to leave. */

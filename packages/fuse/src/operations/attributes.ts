@@ -166,11 +166,16 @@ const replyStatistics: ReplyWith<FileSystemStatistics> = (replies, low, upper, s
 };
 
 function statistics(context: Context, request: Request): void {
-  context.answer(request, context.vfs.statistics(request.ino, request.pid), replyStatistics, undoNothing);
+  context.answer(request, context.vfs.statistics(request.ino), replyStatistics, undoNothing);
 }
 
 function syncAll(context: Context, request: Request): void {
   context.answer(request, context.vfs.syncAll(), replyEmpty, undoNothing);
+}
+
+/** umount(2) waits for the answer, and reports no error. */
+function destroy(context: Context, request: Request): void {
+  context.answer(request, context.vfs.syncAll(true), replyEmpty, undoNothing);
 }
 
 export const attributeOperations: Readonly<Record<number, Operation>> = {
@@ -185,4 +190,5 @@ export const attributeOperations: Readonly<Record<number, Operation>> = {
   [opcode.removexattr]: { name: "REMOVEXATTR", bodyBytesMin: 2, mutates: true, run: removeXattr },
   [opcode.statfs]: { name: "STATFS", bodyBytesMin: 0, mutates: false, run: statistics },
   [opcode.syncfs]: { name: "SYNCFS", bodyBytesMin: 0, mutates: false, run: syncAll },
+  [opcode.destroy]: { name: "DESTROY", bodyBytesMin: 0, mutates: false, run: destroy },
 };

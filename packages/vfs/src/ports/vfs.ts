@@ -353,14 +353,17 @@ export interface Vfs {
   /** The root and every inode of which the front end's kernel holds lookups. */
   knownToKernel(): readonly InodeNumber[];
   /** With an inode, a quota of a directory around it takes the place of the file system. */
-  statistics(ino?: InodeNumber, pid?: number): Awaitable<FileSystemStatistics>;
+  statistics(ino?: InodeNumber): Awaitable<FileSystemStatistics>;
   /**
    * Returns when all that was answered so far is durable: for a front end that promises it of each
    * change. It leaves out the changes of dark shards on which the scope does not depend.
    */
   whenDurable(scope?: DurableScope): Awaitable<void>;
-  /** syncfs(2): everything of this mount on stable storage. */
-  syncAll(): Awaitable<void>;
+  /**
+   * syncfs(2): everything of this mount on stable storage. `isUnheard`: no program learns the
+   * result, so the error of an earlier change stays for the next call.
+   */
+  syncAll(isUnheard?: boolean): Awaitable<void>;
   /** The front end that wants to hear what its kernel must forget, and calls `done` when it has. One listener; free when nobody listens. */
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null;
 }

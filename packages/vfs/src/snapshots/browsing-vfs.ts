@@ -300,7 +300,7 @@ export class BrowsingVfs implements Vfs {
     return this.#live.whenDurable(scope);
   }
 
-  syncAll(): Awaitable<void> {
-    return this.#live.syncAll();
+  syncAll(isUnheard?: boolean): Awaitable<void> {
+    return this.#live.syncAll(isUnheard);
   }
 }

@@ -13,7 +13,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Logger } from "@cfs/core";
-import { deviceOfMount } from "@cfs/fuse";
+import { deviceOfMount } from "./readahead.ts";
 
 /** Where the control file system is not mounted, root mounts it for itself. */
 const script = `
@@ -27,8 +27,10 @@ done`;
 
 /** Close the guard when the session ends, because the next mount may get the same number. */
 export function startAbortGuard(mountpoint: string, logger: Logger, supervisorPid = -1): { close(): void } {
-  const connection = deviceOfMount(readFileSync("/proc/self/mountinfo", "utf8"), mountpoint)?.split(":")[1];
-  if (connection === undefined) return { close: () => undefined };
+  const [major, minor] = deviceOfMount(readFileSync("/proc/self/mountinfo", "utf8"), mountpoint)?.split(":").map(Number) ?? [];
+  if (major === undefined || minor === undefined) return { close: () => undefined };
+  // The device number as the kernel keeps it.
+  const connection = String(major * 2 ** 20 + minor);
   const options = { cwd: "/", detached: true, env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" } };
   const guard = spawn("bash", ["--norc", "-c", script, "cfs-abort-guard", connection, String(supervisorPid)], {
     ...options,
