@@ -11,6 +11,7 @@ import type { SlotForgettingParts } from "./kernel/slot-forgetting.ts";
 import type { FileContent } from "./operations/file-content.ts";
 import type { FileLocks } from "./operations/file-locks.ts";
 import type { LoadMeter } from "./operations/load-meter.ts";
+import type { OpenFiles } from "./operations/open-files.ts";
 import type { ReadPermits } from "./operations/read-permits.ts";
 import type { LateChanges } from "./outages/late-changes.ts";
 import type { Rejection, RemoteListener } from "./ports/remote.ts";
@@ -29,6 +30,7 @@ export interface SessionEventsParts {
   readonly late: LateChanges;
   readonly conflicts: Conflicts;
   readonly load: LoadMeter;
+  readonly openFiles: Pick<OpenFiles, "writingSinceMs">;
   readonly permits: Pick<ReadPermits, "taker">;
   readonly logger: Logger;
   readonly invalidate: (what: Invalidation) => void;
@@ -59,6 +61,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       parts.attempts.wake();
     },
     onOrphans: (inos) => references.review(inos),
+    writingSinceMs: (ino) => parts.openFiles.writingSinceMs(ino),
     onSuspended: (hasLate) => {
       endLeases(parts);
       late.suspended(hasLate);

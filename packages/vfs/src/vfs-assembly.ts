@@ -162,7 +162,7 @@ export abstract class VfsAssembly {
       this.openFiles.files.has(file.handle) && !locks.isLost(file) && !reader.usesCache(file.ino);
     const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, entries, load, readsPlainly }));
     const told = { shares: this.shares, forgetting, rangeLeases, attempts, permits, content, numbers, locks, errors, late, conflicts };
-    remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load });
+    remote.listener = sessionEvents({ ...told, logger, invalidate: (what) => this.onInvalidate?.(what), load, openFiles: this.openFiles });
   }
 
   #shareDirectories({ clock, remote }: CachedVfsParts): DirectoryShares {

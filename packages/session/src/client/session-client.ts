@@ -17,6 +17,7 @@ import { FixedLanes } from "./earlier/fixed-lanes.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
+import { writerAnswer, writerReplyId } from "../format/writer-format.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand } from "@cfs/namespace";
@@ -221,6 +222,7 @@ export class SessionClient extends ClusterFacts implements Remote {
       case "reply":
         // A late change may still use one of them. The server asks again after `redone`.
         if (message.id === orphansReplyId) return this.hasLate ? undefined : this.listener?.onOrphans?.(decodeOrphans(message.body));
+        if (message.id === writerReplyId) return this.#lanes?.send(lane, writerAnswer(message.body, this.listener), "none");
         if (message.id === releasedReplyId) return lane.releases.confirm();
         return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":

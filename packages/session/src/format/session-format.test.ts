@@ -127,6 +127,7 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   fc.record({ type: fc.constant("keep" as const), leases: fc.array(lease) }),
   fc.record({ type: fc.constant("closed" as const), ino }),
   fc.record({ type: fc.constantFrom("cancel" as const, "flushed" as const), id: count }),
+  fc.record({ type: fc.constant("writer" as const), id: count, sinceMs: fc.option(fc.nat()) }),
   fc.record({ type: fc.constant("ping" as const), sentMs: count }),
   fc.record({ type: fc.constant("request" as const), id: count, request }),
   fc.record({ type: fc.constant("goodbye" as const) }),

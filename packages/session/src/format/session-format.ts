@@ -2,7 +2,8 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict, redone, keep, flushed, load, version, died
+ *                                      resume, conflict, redone, keep, flushed, writer, load,
+ *                                      version, died
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -143,6 +144,8 @@ export type ClientMessage =
   | { readonly type: "ping"; readonly sentMs: number }
   /** The answer to `flush`, behind all that the mount had. */
   | { readonly type: "flushed"; readonly id: number }
+  /** The answer to the question of writer-format.ts. */
+  | { readonly type: "writer"; readonly id: number; readonly sinceMs: number | null }
   | { readonly type: "load"; readonly report: LoadReport }
   /** These two only to servers that name blocks. */
   | { readonly type: "cache"; readonly report: CacheReport }
@@ -227,6 +230,12 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(9).varint(message.sentMs).take();
     case "flushed":
       return writer.u8(21).varint(message.id).take();
+    case "writer":
+      return writer
+        .u8(22)
+        .varint(message.id)
+        .varint((message.sinceMs ?? -1) + 1)
+        .take();
     case "load":
       return writeLoad(writer.u8(30), message.report).take();
     case "front":
@@ -336,6 +345,10 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "cancel", id: reader.varint() };
     case 21:
       return { type: "flushed", id: reader.varint() };
+    case 22: {
+      const [id, coded] = [reader.varint(), reader.varint()];
+      return { type: "writer", id, sinceMs: coded === 0 ? null : coded - 1 };
+    }
     case 30:
       return { type: "load", report: readLoad(reader) };
     case 31:

@@ -47,11 +47,17 @@ export function costOf(message: ClientMessage, payloadBytes: number): FrameCost 
   return { bytes: 0, operations: message.members.length, loadBytes: restBytes + operationLoadBytes, isTimed: true };
 }
 
-/** The answer to a recall, a flush, the stop of a server, or a new epoch. */
+/** The answer to a recall, a question, a flush, the stop of a server, or a new epoch. */
 export function isAnswer(message: ClientMessage): boolean {
   if (message.type === "request")
     return message.request.kind === "releaseRange" || (message.request.kind === "lock" && message.request.lock.action === "giveBack");
-  return message.type === "release" || message.type === "flushed" || message.type === "settled" || message.type === "claim";
+  return (
+    message.type === "release" ||
+    message.type === "writer" ||
+    message.type === "flushed" ||
+    message.type === "settled" ||
+    message.type === "claim"
+  );
 }
 
 export function isUnlock(message: ClientMessage): boolean {

@@ -19,6 +19,7 @@ import type { ClientMessage, Hello } from "../format/session-format.ts";
 import { PacedConnection } from "../rates/paced-connection.ts";
 import { Allotments } from "./allotments.ts";
 import { CarriedPlans } from "./carried-plans.ts";
+import { WriterQuestions } from "./writer-questions.ts";
 import { Flushes } from "./flushes.ts";
 import { LinkCommands } from "./link-commands.ts";
 import { LinkLoad } from "./link-load.ts";
@@ -54,6 +55,7 @@ export class SessionLink {
   #tellsVersion = false;
   readonly #lists: ListsAhead = new ListsAhead();
   readonly flushes: Flushes = new Flushes((message) => this.recall(message));
+  readonly #writers: WriterQuestions = new WriterQuestions((message) => this.recall(message));
   readonly load: LinkLoad = new LinkLoad((message) => this.#wire.send(message));
   /** Its hello has come. */
   #isGreeted = false;
@@ -237,6 +239,8 @@ export class SessionLink {
         return queue.request(() => requests.cancel(message.id));
       case "flushed":
         return queue.request(() => this.flushes.answered(message.id));
+      case "writer":
+        return this.#writers.answered(message.id, message.sinceMs);
       case "load":
         return this.load.answered(message.report);
       case "settled":
@@ -250,6 +254,7 @@ export class SessionLink {
     if (this.isEnded) return;
     const { claimed } = this.shards;
     this.#parts.sharing.orphanAskers.set(clientId, (inos) => this.recall(orphansReply(inos)));
+    this.#parts.sharing.writerQuestions.set(clientId, this.#writers);
     const shards = message.scope?.shards ?? [];
     assert(
       shards.every((shard) => this.#parts.shards.list[shard] !== null),

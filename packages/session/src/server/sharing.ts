@@ -7,7 +7,7 @@
  * docs/internals/leases.md has the rules.
  */
 import { CfsError, modeAllows, shardKeyCount, slotOfKey } from "@cfs/core";
-import type { ClientId, GrantedLease, HeldMode, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
+import type { ClientId, Clock, GrantedLease, HeldMode, InodeNumber, LeaseKey, WantedLease } from "@cfs/core";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import { LeaseTable } from "../leases/lease-table.ts";
@@ -22,6 +22,7 @@ import type { TakenLocks } from "../locks/suspended-locks.ts";
 import { isStandIn, RangeTable } from "../leases/range-table.ts";
 import { lockOf, plainLock } from "./holdings.ts";
 import type { Holdings } from "./holdings.ts";
+import type { WriterQuestions, WritingSince } from "./writer-questions.ts";
 
 /** Slots for new directories that go with each range of inode numbers. */
 const freshSlots = 64;
@@ -41,6 +42,8 @@ export class Sharing {
   onUnreviewed: () => void = () => undefined;
   /** Each names orphans to its mount, on the connection of the last claim. */
   readonly orphanAskers: Map<ClientId, (inos: readonly InodeNumber[]) => void> = new Map();
+  /** On the same connections. */
+  readonly writerQuestions: Map<ClientId, WriterQuestions> = new Map();
   /** Their next command needs a dark shard. They are turned away, and so get suspended. */
   readonly onStandby: Set<ClientId> = new Set();
   /** Who has a file open, of those who named it when they gave up the lease on it. */
@@ -311,6 +314,18 @@ export class Sharing {
     return null;
   }
 
+  /** Of the earliest writer. A mount that has kept its lease on the file has not named it yet. */
+  async writingSince(clock: Clock, ino: InodeNumber): Promise<WritingSince> {
+    if (this.#isInGrace(ino)) return "unknown";
+    const ask = async (client: ClientId): Promise<WritingSince> => {
+      const questions = this.writerQuestions.get(client);
+      return questions === undefined ? "unknown" : questions.ask(clock, ino);
+    };
+    const answers = await Promise.all([...(this.#openFiles.get(ino) ?? [])].map(ask));
+    const times = answers.filter((answer) => typeof answer === "number");
+    return answers.includes("unknown") ? "unknown" : times.length === 0 ? null : Math.min(...times);
+  }
+
   /** Runs a lock request when the table is right about the locks of all others on the file. */
   whenLocksKnown(client: ClientId, lock: LockMessage, work: () => void): void {
     // Nobody else has a lock there. The locks of the holder must count before it gives that back.
@@ -378,6 +393,7 @@ export class Sharing {
     this.#claimedLocks.delete(client);
     this.onStandby.delete(client);
     this.orphanAskers.delete(client);
+    this.writerQuestions.delete(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

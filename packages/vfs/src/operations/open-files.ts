@@ -9,7 +9,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
+import { accessAclName, hasWriteBack, isAppendOnly, mayRead, mayWrite, millisecondsOf } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Durability } from "../backlog/durability.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
@@ -93,6 +93,8 @@ export class OpenFiles {
    * By handle, as of its open. A recall drops the hint, and a range lease does not bring it back.
    */
   readonly #writers: Map<number, { readonly directory: InodeNumber | 0; readonly wasEmpty: boolean }> = new Map();
+  /** By file of an origin: when the first of its present writers has opened it. */
+  readonly #writingSinceMs: Map<InodeNumber, number> = new Map();
   /** By handle: the record under which its open drops the pages. */
   readonly #dropping: Map<number, CachedInode> = new Map();
   readonly #options: OpenFilesOptions;
@@ -153,6 +155,11 @@ export class OpenFiles {
       const handles = byInode.get(ino) ?? [];
       return handles.some((file) => !canWrite(file) || file.hasRead) && !handles.some((file) => file.hasWritten);
     });
+  }
+
+  /** See `RemoteListener.writingSinceMs`. Any change can be older than an inherited handle. */
+  writingSinceMs(ino: InodeNumber): number | null {
+    return this.#entries.isOpenForWriting(ino) ? (this.#writingSinceMs.get(ino) ?? millisecondsOf(this.#commands.now())) : null;
   }
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
@@ -225,6 +232,7 @@ export class OpenFiles {
     this.#commands.copies.closed(handle);
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
+    if (!this.#entries.isOpenForWriting(file.ino)) this.#writingSinceMs.delete(file.ino);
     this.#references.removeOpen(file.ino);
     return file;
   }
@@ -316,11 +324,18 @@ export class OpenFiles {
     this.#commands.apply(setAttributesOf(inode.ino, change, { ...caller, groups: null }, this.#commands.now()));
   }
 
+  /** The creation or the truncation of an empty file belongs to its writer. */
+  #noteFirstWriter(opened: Inode): void {
+    const { ino, sizeBytes, ctimeSec: sec, ctimeNsec: nsec } = this.#state.peekInode(opened.ino)?.inode ?? opened;
+    this.#writingSinceMs.set(ino, millisecondsOf(sizeBytes === 0 ? { sec, nsec } : this.#commands.now()));
+  }
+
   #handleOf(inode: Inode, flags: number, caller: Caller): OpenFile {
     const { ino } = inode;
     const mustSeeWrites = isAppendOnly(inode) && (flags & openAccessMask) !== 0;
     const opened = this.files.open((handle) => ({ handle, ino, flags, caller, mustSeeWrites, errorsSeen: this.errors.sample(ino) }));
     this.#references.addOpen(ino);
+    if (canWrite(opened) && hasWriteBack(inode) && !this.#entries.isOpenForWriting(ino)) this.#noteFirstWriter(inode);
     if (canWrite(opened)) this.#entries.addWriter(inode, !mustSeeWrites);
     if (this.#mayDirtyPages(opened)) this.#content.latePages.watch(this.#state.peekInode(ino)?.inode ?? inode);
     // A read that is due to change the access time must reach us, and not end in the kernel's

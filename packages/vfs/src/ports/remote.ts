@@ -132,6 +132,8 @@ export interface RemoteListener {
   onDark?(): void;
   /** The server keeps these files without links for this mount, until it hears `closed`. */
   onOrphans?(inos: readonly InodeNumber[]): void;
+  /** Since when programs have this file of an origin open to write. Null if none has. */
+  writingSinceMs?(ino: InodeNumber): number | null;
   /** The server has given all leases to others. With `hasLate`, `onResumed` follows. */
   onSuspended?(hasLate: boolean): void;
   /** The session goes on. It may come again before the list is finished. */
