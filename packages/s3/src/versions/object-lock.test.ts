@@ -120,6 +120,20 @@ test("a completion whose lock failed is not acknowledged, and its repetition loc
   expect((await complete()).VersionId).toBe(VersionId);
 });
 
+test("a PUT that ends after it has stored its object leaves that with the default lock", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const { s3 } = bed;
+  const Rule = { DefaultRetention: { Mode: "COMPLIANCE", Days: 1 } } as const;
+  await s3.putObjectLockConfiguration({ Bucket, ObjectLockConfiguration: { ObjectLockEnabled: "Enabled", Rule } });
+  vi.spyOn(History.prototype, "keepApart").mockRejectedValueOnce(new CfsError("QUOTA", "the gateway ends here"));
+  expect(await outcome(s3.putObject({ Bucket, Key, Body: "x" }))).not.toBe("ok");
+  const { VersionId, ObjectLockMode } = await s3.headObject({ Bucket, Key });
+  const remove = () => outcome(s3.deleteObject({ Bucket, Key, VersionId, BypassGovernanceRetention: true }));
+  expect([ObjectLockMode, await remove()]).toEqual(["COMPLIANCE", "AccessDenied"]);
+  await bed.put(Key, "newer");
+  expect(await remove(), "also as an old version").toBe("AccessDenied");
+});
+
 test("root of a tenant's mount gets no retention by forging a setting", async () => {
   await using bed = await FeatureBed.start("lock");
   const Rule = { DefaultRetention: { Mode: "COMPLIANCE", Years: 100 } };

@@ -5,7 +5,10 @@
  * COMPLIANCE is the retention of cfs on that file, which the servers enforce. GOVERNANCE and legal
  * holds can end early, which retention cannot. So gateways enforce those two.
  * Format of the attribute of `NUMBER.ID.lock`: {"retention": {"mode", "untilMs"} or null, "isHeld"}
+ * Until that exists, the attribute `first-lock` of the file counts: the same, and the version's
+ * "id".
  */
+import type { InodeNumber } from "@cfs/core";
 import { retainUntil, retentionOf } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import type { Bucket } from "../store/store.ts";
@@ -24,10 +27,25 @@ function isLock(value: unknown): value is ObjectLock {
   );
 }
 
-export async function readLock({ vfs }: Bucket, { kept }: Version): Promise<ObjectLock> {
-  if (kept === null || kept.lockIno === null) return noLock;
-  const lock = (await readStored(vfs, kept.lockIno, "lock")) ?? noLock;
+/** Before the file gets its key, so that no crash leaves the version without its lock. */
+export function writeFirstLock({ vfs }: Bucket, ino: InodeNumber, id: string | null, lock: ObjectLock): Promise<void> {
+  return writeStored(vfs, ino, "first-lock", { id, ...lock });
+}
+
+/** A file that a mount has changed is another version. */
+async function readFirstLock({ vfs }: Bucket, { id, current, kept }: Version): Promise<unknown> {
+  const ino = current?.attributes.ino ?? kept?.ino;
+  const stored = ino === undefined ? null : await readStored(vfs, ino, "first-lock");
+  const { id: lockedId, ...lock } = (stored ?? {}) as { readonly id?: unknown };
+  return lockedId === id ? lock : null;
+}
+
+export async function readLock(bucket: Bucket, version: Version): Promise<ObjectLock> {
+  const [{ vfs }, { kept }] = [bucket, version];
+  const lockIno = kept?.lockIno ?? null;
+  const lock = (lockIno && (await readStored(vfs, lockIno, "lock"))) ?? (await readFirstLock(bucket, version)) ?? noLock;
   if (!isLock(lock)) throw damaged("lock");
+  if (kept === null || lockIno === null) return lock;
   // The file is ahead of the record after a crash, or if an administrator has moved its date.
   const { untilSec } = await retentionOf(vfs, kept.ino);
   const isAhead = untilSec > (lock.retention?.mode === "COMPLIANCE" ? Math.ceil(lock.retention.untilMs / 1000) : 0);

@@ -22,12 +22,12 @@ import { despiteRaces } from "../store/walk.ts";
 import { History } from "./history.ts";
 import type { LockFiles, Version } from "./history.ts";
 import type { Kept } from "./kept-versions.ts";
-import { bypassHeader, checkLockOfTenant, lockOfNew, lockSetting, noLock, protectedByLock } from "./lock-rules.ts";
+import { bypassHeader, checkLockOfTenant, lockOfNew, lockSetting, protectedByLock } from "./lock-rules.ts";
 import type { ObjectLock } from "./lock-rules.ts";
 import { addDeleteMarker, changeHistory, keepReplaced, mustMayChange, oldNulls, removeVersion } from "./remove-version.ts";
 import { newVersionId, versionIdForm } from "./version-ids.ts";
 import type { RandomBytes } from "./version-ids.ts";
-import { headersOfLock, isLocked, readLock, writeLock } from "./version-locks.ts";
+import { headersOfLock, isLocked, readLock, writeFirstLock, writeLock } from "./version-locks.ts";
 import { versioningOf } from "./versioning-state.ts";
 import type { VersioningState } from "./versioning-state.ts";
 
@@ -45,6 +45,7 @@ interface Put {
   /** The old versions "null" whose place it takes. */
   replaced: readonly Kept[];
   lockFiles: LockFiles | null;
+  id: string | null;
 }
 
 /** A folder marker is a directory, which cannot have versions. */
@@ -107,13 +108,15 @@ export class VersionedObjects {
     checkLockOfTenant(lock.retention, bucket.tenant);
     const history = new History(bucket, key);
     await using owner = new AsyncDisposableStack();
-    this.#puts.set(change, { state, lock, history, owner, replaced: [], lockFiles: null });
+    this.#puts.set(change, { state, lock, history, owner, replaced: [], lockFiles: null, id: null });
     return await changeHistory(history, run);
   }
 
   async newVersionId(change: Change): Promise<string | null> {
     const put = this.#puts.get(change);
-    return put === undefined ? null : newVersionId(this.#parts.random, put.state, put.history.numberAfter(await put.history.newest()));
+    if (put === undefined) return null;
+    put.id = newVersionId(this.#parts.random, put.state, put.history.numberAfter(await put.history.newest()));
+    return put.id;
   }
 
   async reserve(change: Change, ino: InodeNumber): Promise<void> {
@@ -123,6 +126,7 @@ export class VersionedObjects {
     if (state === "Suspended") put.replaced = await oldNulls(history);
     if (lock.retention === null && lock.isHeld !== true) return;
     await mustMayChange(change.bucket, change.key, null);
+    await writeFirstLock(change.bucket, ino, put.id, lock);
     put.lockFiles = await durably(change.bucket.vfs, () => history.reserveLock(ino, owner));
   }
 
@@ -131,7 +135,10 @@ export class VersionedObjects {
     if (put !== undefined) await keepReplaced(put.history, old, put.state === "Suspended");
   }
 
-  /** The lock comes last, because a put that fails must leave nothing that cannot be deleted. */
+  /**
+   * The retention comes last, because a put that is refused must leave nothing that cannot be
+   * deleted.
+   */
   async published(change: Change, object: StoredObject): Promise<void> {
     const put = this.#puts.get(change);
     if (put === undefined) return;
@@ -155,7 +162,7 @@ export class VersionedObjects {
       const object = versionId === null ? (version.current as StoredObject) : await history.objectOf(version);
       if (version.current === null) mustOwnVersion(bucket, object);
       else if (object !== version.current) await mustReadOrOwn(bucket, version.current);
-      const lock = version.kept === null ? noLock : await readLock(bucket, version);
+      const lock = await readLock(bucket, version);
       const open = await openInode(bucket, object.attributes.ino);
       Object.assign(headers, { "x-amz-version-id": version.id }, headersOfLock(lock));
       return open;
