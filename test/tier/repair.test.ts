@@ -48,7 +48,12 @@ test.skipIf(why !== null)("a mistake gives a clear error and changes nothing", (
       vi.stubEnv("AWS_ACCESS_KEY_ID", "wrong");
       await fails(repair, "check the credentials");
     };
-    await Promise.all([fails(repair, "still runs"), others()]);
+    await Promise.all([fails([...repair, "--take-over"], "still runs"), others()]);
+    await bed.first.end("SIGKILL");
+    expect(await bed.cluster.cfs(repair), "a cluster that is switched off keeps its bucket").toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/--take-over.*--copy/) as unknown,
+    });
     expect(await lasting()).toEqual(before);
     expect(await readdir(spare.data[0] ?? "")).toEqual([]);
   }),

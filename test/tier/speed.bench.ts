@@ -127,7 +127,7 @@ test.skipIf(isSkipped)("million", { timeout: 900_000 }, () =>
     const beganMs = performance.now();
     const show = (what: string): void =>
       console.log(`1,000,000 files: ${what} after ${((performance.now() - beganMs) / 1000).toFixed(1)} s`);
-    await bed.beginRepair("--start");
+    await bed.beginRepair("--start", "--take-over");
     await bed.cluster.mount();
     for (const path of paths.slice(-10)) expect(await readdir(path)).toHaveLength(million.fileCount);
     show("ten directories are listed");

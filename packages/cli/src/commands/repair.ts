@@ -4,6 +4,7 @@ import type { RestoreOptions, RestoreReport } from "@cfs/server/restore";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
+import { confirm } from "../input/confirm.ts";
 import { driveWords } from "../input/drive-key-flags.ts";
 import { flag, formatAddress, parseDuration, parseSince, UsageError } from "../input/parse.ts";
 import { devicesOption, wipeOption } from "../input/device-flags.ts";
@@ -66,6 +67,18 @@ async function restoreWithProgress(options: RestoreOptions, ui: Ui): Promise<Res
   return await restore(options, { progress, signal: ui.signal });
 }
 
+/**
+ * A cluster that is only switched off is as silent as one that is lost. Only a person knows which
+ * it is.
+ */
+async function confirmTakeOver(url: string, flags: RepairFlags, ui: Ui): Promise<void> {
+  if (flags.takeOver === true || flags.force === true) return;
+  const effect = `the restore would take ${url} from its cluster, which could then upload nothing`;
+  if (!process.stdin.isTTY) throw new UsageError(effect, "add --take-over if that cluster is lost for good, or --copy for a trial");
+  ui.note(`${effect}; --copy leaves the bucket to it`);
+  await confirm("is that cluster lost for good?", ui);
+}
+
 async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void> {
   const { fromS3: url, s3Endpoint: endpoint = "", at: atMs = null } = flags;
   if (url === undefined) throw new UsageError("a repair needs --force-quorum or --from-s3 <url>", "see: cfs repair --help");
@@ -86,6 +99,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
     driveKey: server.driveKey,
     atMs,
     isCopy: flags.copy === true || (atMs !== null && flags.takeOver !== true),
+    confirmTakeOver: () => confirmTakeOver(url, flags, ui),
     silenceMs: flags.force === true ? null : (flags.wait ?? silenceMsDefault),
     isThorough: flags.verify === true,
     server: (flags.start ?? flags.init) === true ? server : null,
@@ -118,8 +132,8 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
     examples: [
       ["cfs repair --force-quorum --data /srv/d1 --data /srv/d2", "most servers are lost for good; it asks first"],
       ["cfs repair --force-quorum --assist --data /srv/d1", "before that, on each other server that is left"],
-      ["cfs repair --from-s3 s3://backup/cfs --key-file cfs.key --data /srv/d1", "the exit code is 3 if files lack data"],
-      ["cfs repair --from-s3 s3://backup/cfs --data /srv/d1 --start", "mounts can read while the restore runs"],
+      ["cfs repair --from-s3 s3://backup/cfs --key-file cfs.key --data /srv/d1", "it asks first; the exit code is 3 if files lack data"],
+      ["cfs repair --from-s3 s3://backup/cfs --data /srv/d1 --take-over --start", "mounts can read while the restore runs"],
       ["cfs repair --from-s3 s3://backup/cfs --at 2h --data /tmp/earlier", "a copy of the state two hours ago"],
     ],
   }).option("--from-s3 <url>", "restore onto empty drives from s3://BUCKET/PREFIX", flag(parseBucket));
@@ -135,11 +149,15 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
       flag((text) => parseSince(text, { wasLocal: true })),
     )
     .option("--copy", "leave the bucket to its cluster; the new one only reads it")
-    .addOption(new Option("--take-over", "with --at: the new cluster gets the bucket").conflicts("copy"))
+    .addOption(
+      new Option("--take-over", "the old cluster is lost, so the new one gets the bucket without a question; also with --at").conflicts(
+        "copy",
+      ),
+    )
     .option("--wait <duration>", "how long the old cluster must be silent before it loses the bucket (default: 30s)", flag(parseDuration))
     .option(
       "--force",
-      "take the bucket without asking whether its cluster still runs; with --force-quorum: repair a majority that cannot start",
+      "as --take-over, and do not look whether the old cluster still runs; with --force-quorum: repair a majority that cannot start",
     )
     .option("--verify", "also download and verify all file data");
   // People come here from `cfs salvage`, with the same list of drives.

@@ -34,6 +34,8 @@ export interface RestoreOptions extends RestoreSource, Pick<ServerOptions, "driv
   readonly atMs: number | null;
   /** The new cluster only reads the bucket, and its owner stays. */
   readonly isCopy: boolean;
+  /** Throws unless the owner may lose the bucket. Nothing has changed by then. */
+  readonly confirmTakeOver: () => Promise<void>;
   /** The owner counts as lost when it is silent for so long. Null: the restore does not ask. */
   readonly silenceMs: number | null;
   /** Fetches and verifies all file data. */
@@ -95,6 +97,7 @@ export async function restore(options: RestoreOptions, job: Job): Promise<Restor
   job.signal.addEventListener("abort", () => bucket.close(), { once: true });
   const source = await openSource(bucket, options);
   const wanted = setAt(source.head.sets, atMs ?? Number.POSITIVE_INFINITY);
+  if (!isCopy) await options.confirmTakeOver();
   const mustStaySilent = await askOwner(bucket, source, options);
   await using target = await RestoredDrives.open(parts, data, options.driveKey, options.devices);
   const isResumed = target.mark !== null;
