@@ -355,16 +355,16 @@ export class Node {
   }
 
   /** Gives the file system this tier, unless it has it already. Returns whether it is new. */
-  async startTier({ url, endpoint, key }: StartTier): Promise<boolean> {
+  async startTier({ key, ...wish }: StartTier): Promise<boolean> {
     const known = decodeSettings(this.#replicas.machine(firstGroup).state.tierSettings());
     const calls = this.#serving.current?.admin?.calls;
-    if (known?.url === url) return false;
+    if (known?.url === wish.url) return false;
     if (calls === undefined) {
       this.#parts.logger.warn("--s3 has no effect on a cluster of several servers; use: cfs admin tier set");
       return false;
     }
     const context = { signal: new AbortController().signal, peer: "this node", isForwarded: false, identity: null };
-    await calls.tierSet({ url, endpoint, key: known === null ? await key() : undefined }, context);
+    await calls.tierSet({ ...wish, key: known === null ? await key() : undefined }, context);
     return true;
   }
 

@@ -18,6 +18,8 @@ export interface TierSettings extends BucketAddress {
   readonly options: TierOptions;
   /** A cluster that is "reading" does not own the bucket: it is a copy. */
   readonly state: "active" | "paused" | "reading";
+  /** Since when the key may lie only on a machine of the cluster. */
+  readonly keyUnsavedSinceMs?: number | undefined;
 }
 
 export function encodeSettings(settings: TierSettings): Uint8Array {
@@ -35,6 +37,8 @@ export const restoreKey = "restore";
 export interface StartTier extends BucketAddress {
   /** Is called only if the tier is new. */
   readonly key: () => Promise<string>;
+  /** The operator has chosen its place. */
+  readonly isKeySaved?: boolean;
 }
 
 export function mustBeRestored(store: KvReader): void {

@@ -1,6 +1,6 @@
 /** What operators ask of the tier: `cfs admin tier`, `cfs admin drill` and `cfs warmup`. */
 import type { TierSetRequest } from "@cfs/api";
-import { CfsError, formatBytes, inParallel, pause, rootInode, shownText } from "@cfs/core";
+import { CfsError, formatBytes, inParallel, pause, rootInode, shownText, wallMs } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
 import type { TierOptions } from "./bucket/catalog.ts";
@@ -12,7 +12,7 @@ import { beginPhase, newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { mustOwn, openBucket } from "./open-bucket.ts";
 import { visitsBelow } from "./policies/tree-walk.ts";
-import type { BucketAddress } from "./settings.ts";
+import type { BucketAddress, TierSettings } from "./settings.ts";
 import { fullness } from "./tier-context.ts";
 import type { TierHost } from "./tier-host.ts";
 import type { TierLead } from "./tier-lead.ts";
@@ -47,10 +47,12 @@ export class TierAdmin {
     throw new CfsError("NOT_FOUND", "this file system has no S3 tier", { details: { next: "cfs admin tier set --s3 s3://BUCKET/PREFIX" } });
   }
 
-  async set({ url, endpoint, key, isPaused, isNewKey, isTakeBack, options: changed }: TierSetRequest): Promise<void> {
+  async set({ url, endpoint, key, isPaused, isNewKey, isTakeBack, isKeySaved, options: changed }: TierSetRequest): Promise<void> {
     const host = this.#host;
     const options = checked({ ...(host.settings?.options ?? defaults), ...changed });
-    if (host.settings === null && url !== undefined) return this.#create({ url, endpoint: endpoint ?? "" }, checkedKey(key), options);
+    const saving = isKeySaved === undefined ? {} : { keyUnsavedSinceMs: isKeySaved ? undefined : wallMs(host.parts.clock) };
+    if (host.settings === null && url !== undefined)
+      return this.#create({ url, endpoint: endpoint ?? "" }, checkedKey(key), { options, ...saving });
     const { tier } = this.#lead.node;
     const { settings, bucket } = tier;
     if ((url ?? settings.url) !== settings.url)
@@ -59,7 +61,7 @@ export class TierAdmin {
       });
     if (settings.state === "reading" && (isPaused !== undefined || isNewKey === true || isTakeBack === true)) tier.mustBeActive();
     if (isTakeBack === true) return takeBack(host, this.#lead, checkedKey(key).split("\n"));
-    const next = { ...settings, options, endpoint: endpoint ?? settings.endpoint };
+    const next = { ...settings, ...saving, options, endpoint: endpoint ?? settings.endpoint };
     if (next.endpoint !== settings.endpoint) {
       this.#mustMeetNoOrigin(next);
       using moved = await openBucket(host.parts, next);
@@ -84,7 +86,7 @@ export class TierAdmin {
     });
   }
 
-  async #create(address: BucketAddress, key: string, options: TierOptions): Promise<void> {
+  async #create(address: BucketAddress, key: string, chosen: Pick<TierSettings, "options" | "keyUnsavedSinceMs">): Promise<void> {
     const host = this.#host;
     this.#mustMeetNoOrigin(address);
     await inParallel(host.parts.engine.shards.team.nodes, 8, (node) =>
@@ -102,7 +104,7 @@ export class TierAdmin {
         }),
     );
     using bucket = await openBucket(host.parts, address);
-    await host.change({ ...address, options, state: "active", dataKeys: await claim(bucket, host.parts.clusterId, key) });
+    await host.change({ ...address, ...chosen, state: "active", dataKeys: await claim(bucket, host.parts.clusterId, key) });
   }
 
   async flush(job: Job): Promise<void> {

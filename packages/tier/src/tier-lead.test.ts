@@ -8,7 +8,7 @@ import { TierContext } from "./tier-context.ts";
 import { TierLead } from "./tier-lead.ts";
 import { TierNode } from "./tier-node.ts";
 
-test("the status warns when changes wait and no upload has ended for a minute", async () => {
+test("the status warns when changes wait and no upload has ended for a minute, and of a key without a copy", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
   const store = new MemoryStore();
   const { host, settings, bucket } = await memoryTier(bed, systemClock(), store);
@@ -33,6 +33,9 @@ test("the status warns when changes wait and no upload has ended for a minute", 
     expect(await warningsAfter(61_000)).toHaveLength(1);
     await lead.sets.sync();
     expect(await warningsAfter(0)).toEqual([]);
+    node.tier.settings = { ...settings, keyUnsavedSinceMs: nowMs };
+    expect((await warningsAfter(600_000)).join()).not.toContain("--key-saved");
+    expect((await warningsAfter(600_000)).join()).toContain("--key-saved");
   } finally {
     await lead.close();
     await node.close();

@@ -21,6 +21,8 @@ const collectRetryMs = 20_000;
 const lagWarningMs = 300_000;
 /** The limit of the lag while no upload ends. */
 const stallWarningMs = 60_000;
+/** So long a script has to store the key that it was given. */
+const keyWarningMs = 900_000;
 const scheduledSampleCount = 100;
 
 /** So long may deduplication delay a recovery point. */
@@ -242,7 +244,7 @@ export class TierLead {
   }
 
   #warnings(lagMs: number, unreadableCount: number): string[] {
-    const { state, url, options } = this.node.tier.settings;
+    const { state, url, options, keyUnsavedSinceMs = Infinity } = this.node.tier.settings;
     if (state === "reading")
       return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
     const { team } = this.node.tier.engine.shards;
@@ -258,6 +260,8 @@ export class TierLead {
       problem === null &&
         stallMs > stallWarningMs &&
         `no upload to the bucket has ended for ${formatDuration(stallMs / 1000)}; check the speed of the link, and the store`,
+      this.node.tier.nowMs > keyUnsavedSinceMs + keyWarningMs &&
+        "nobody has confirmed a copy of the tier's key outside the cluster, and no restore works without it; copy the key file, then run: cfs admin tier set --key-saved",
       lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; to see the files: cfs admin drill`,
       listingProblem !== null && `garbage stays in the bucket: ${listingProblem.text}; allow s3:ListBucket`,
       unreadableCount > 0 &&

@@ -19,10 +19,11 @@ function tierParts(options: TierOptions | null | undefined): Part[] {
   ];
 }
 
-function tierText({ url, endpoint, isNewKey, isPaused, isTakeBack, options }: TierSetRequest): string {
+function tierText({ url, endpoint, isNewKey, isPaused, isTakeBack, isKeySaved, options }: TierSetRequest): string {
   const deeds = [
     isTakeBack === true && "taken the bucket back",
     isNewKey === true && "replaced the key of the S3 tier",
+    isKeySaved === true && url === undefined && isNewKey !== true && "confirmed that the key of the S3 tier is saved",
     isPaused !== undefined && `${isPaused ? "paused" : "resumed"} the S3 tier`,
   ].filter((deed) => deed !== false);
   const place = [url && `bucket ${publicPart(url)}`, endpoint && `endpoint ${publicPart(endpoint)}`];

@@ -13,10 +13,12 @@ import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import {
   addKey,
+  handOverKey,
   keyAdvice,
   keyFileOf,
   keyFileOption,
   keyForNewTier,
+  keySavedAdvice,
   keysForRestore,
   parseBucket,
   withBucketFlags,
@@ -65,12 +67,15 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
     const keyFile = url !== undefined && (await admin.tierStatus()).tier === null ? keyFileOf(url, flags) : null;
     if (keyFile === null && flags.keyFile !== undefined)
       ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
-    const { tier } = await setTier(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
-    ui.result({ tier, keyFile }, () => printTier(tier, ui));
+    const key = keyFile === null ? undefined : await keyForNewTier(keyFile);
+    const isKeySaved = key === undefined ? flags.keySaved : await handOverKey(key, flags, ui);
+    const { tier } = await setTier(admin, { url, endpoint, options, key, ...(isKeySaved !== undefined && { isKeySaved }) });
+    ui.result({ tier, keyFile, ...(isKeySaved === false && { key }) }, () => printTier(tier, ui));
     if (flags.snapshotAge !== undefined && tier?.options.snapshotAgeMs !== flags.snapshotAge)
       ui.note("this server does not know --snapshot-age; set it again after the upgrade");
     // A run that was interrupted may have made the tier, and never have named the file.
     if (url !== undefined && existsSync(keyFileOf(url, flags))) ui.printLines(keyAdvice(keyFileOf(url, flags)));
+    if (isKeySaved === false) ui.printLines([`  or save the key itself: ${key}`, keySavedAdvice]);
   });
 }
 
@@ -83,6 +88,7 @@ function setCommand(ui: Ui): Command {
     ["cfs admin tier set --snapshot-age 2d", "older snapshots keep their data in the bucket only"],
   ).option("--s3 <url>", "s3://BUCKET/PREFIX", flag(parseBucket));
   return withBucketFlags(command)
+    .option("--key-saved", "the key has a copy outside the cluster, so do not ask for one, and do not warn")
     .addOption(new Option("--mode <mode>", "cache uploads all data, tiered only old data (at first: cache)").choices(["cache", "tiered"]))
     .option("--age <duration>", "in tiered mode, a file is old after this time without use (at first: 7d)", flag(parseDuration))
     .option("--interval <duration>", "the time from one consistent set to the next (at first: 5s)", flag(parseDuration))
@@ -109,10 +115,13 @@ function rotateCommand(ui: Ui): Command {
         const { tier } = await admin.tierStatus();
         if (tier === null) throw new UsageError("this file system has no S3 tier");
         const keyFile = keyFileOf(tier.url, flags);
-        await setTier(admin, { isNewKey: true, key: await addKey(keyFile) });
-        ui.result({ keyFile }, () =>
-          ui.printLines(["older copies of the key file do not open the bucket any more", ...keyAdvice(keyFile)]),
-        );
+        const key = await addKey(keyFile);
+        const isKeySaved = await handOverKey(key, flags, ui);
+        await setTier(admin, { isNewKey: true, key, isKeySaved });
+        ui.result({ keyFile, ...(!isKeySaved && { key }) }, () => {
+          ui.printLines(["older copies of the key file do not open the bucket any more", ...keyAdvice(keyFile)]);
+          if (!isKeySaved) ui.printLines([`  or save the key itself: ${key}`, keySavedAdvice]);
+        });
       }),
     );
 }

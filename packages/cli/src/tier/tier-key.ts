@@ -13,6 +13,7 @@ import { createInterface } from "node:readline/promises";
 import { CfsError, placeOf, readConfigText, syncPath } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
+import { confirm } from "../input/confirm.ts";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 
@@ -21,6 +22,7 @@ const keyPattern = /^cfs-tier-[\da-f]{64}$/;
 export interface BucketFlags {
   readonly s3Endpoint?: string;
   readonly keyFile?: string;
+  readonly keySaved?: true;
 }
 
 export function parseBucket(text: string, lengthMax = 200): string {
@@ -86,6 +88,26 @@ export function keyAdvice(path: string): string[] {
     `the key of the bucket is in ${path}`,
     `  copy this file to a safe place outside the cluster now: without it, nobody can restore anything`,
   ];
+}
+
+export const keySavedAdvice = "  the status warns until you then run: cfs admin tier set --key-saved";
+
+/** The operator has named the place of the key, or has said that it has a second one. */
+export function hasChosenPlace({ keyFile, keySaved }: BucketFlags): boolean {
+  return keyFile !== undefined || keySaved === true;
+}
+
+/**
+ * Before the bucket depends on a new key. Its usual file may lie on the machine whose loss the tier
+ * covers, so a person must take the key first. False: a script must get it with the result.
+ */
+export async function handOverKey(key: string, flags: BucketFlags, ui: Ui): Promise<boolean> {
+  if (hasChosenPlace(flags)) return true;
+  if (!process.stdin.isTTY || !process.stderr.isTTY) return false;
+  ui.note(`nobody can restore from the bucket without this key:`);
+  ui.note(`  ${key}`);
+  await confirm("have you saved it outside the cluster, for example in a password manager?", ui);
+  return true;
 }
 
 /** From the key file, or from the person at the terminal. */
