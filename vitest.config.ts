@@ -32,7 +32,7 @@ const dataTests = [
   "packages/storage/src/raw/power-cuts.prop.test.ts",
   "packages/replication/src/group-log/group-log-{damage,crash.prop,faults.prop,reuse.prop}.test.ts",
   "packages/testkit/src/{sim/regressions,shard/batch-crashes}.test.ts",
-  "packages/testkit/src/sim/{together,power}/*.test.ts",
+  "packages/testkit/src/sim/{together,power,origins}/*.test.ts",
   "packages/testkit/src/sim/space/last-bytes.test.ts",
   "packages/server/src/stuck-workers.test.ts",
   "test/crash/{answered,crash,damaged-drives}.test.ts",
@@ -40,6 +40,7 @@ const dataTests = [
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
   "test/drives/raw-devices.test.ts",
   "test/nfs/reclaims.test.ts",
+  "test/origin/write-order.test.ts",
   "test/rescue/damaged-state.test.ts",
 ];
 const isSystemTest = (pattern: string): boolean => pattern.startsWith("test/");

@@ -321,10 +321,12 @@ export { goesWithWork, isOwnWork, isStash, isVersionRecord, knowsDrafts, makesDr
 export { rulesWithCheckups, rulesWithClasses, rulesWithDiscards, rulesWithTenures } from "./rules-version.ts";
 export { withoutReap } from "./operations/link-unlink.ts";
 export { hasOrigin, isFromBucket, isOriginTop, isUnlisted, originName, shownAllocatedBytes } from "./origins/origin-marks.ts";
+export { millisecondsOf } from "./origins/unsent-state.ts";
 export { hasWriteBack, isBacked, isLocal, lacksBytes, writtenBytesMax } from "./origins/origin-marks.ts";
 export {
   conflictsName,
   finalKeyOf,
+  keyOf,
   isExported,
   isOwnName,
   isUsableName,

@@ -154,6 +154,8 @@ export const rulesWithStoredDamage: number = 13;
 export const rulesWithUnknownRemovers: number = 13;
 /** The first version in which raw devices get a signature, and can grow. */
 export const rulesWithSignatures: number = 13;
+/** The first version in which write-back records renames, and files that go before their upload. */
+export const rulesWithUploadOrder: number = 13;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -30,6 +30,7 @@ interface SdkResponse {
 
 const pieceBytes = 256 << 10;
 const cheapBytesMax = 1 << 20;
+const documentBytesMax = 64 << 10;
 /** Some stores never answer "Expect: 100-continue". */
 const continueMsMax = 1_000;
 export const agentOptions = { keepAlive: true, maxSockets: 50 } as const;
@@ -44,6 +45,17 @@ function targetOf({ path, query = {} }: SdkRequest): string {
     .sort()
     .flatMap((name) => [query[name] ?? ""].flat().map((value) => `${escaped(name)}=${escaped(value)}`));
   return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
+}
+
+/** S3 takes and signs headers as UTF-8, and Node has one char for each byte. */
+function recoded(headers: http.IncomingHttpHeaders, from: BufferEncoding, to: BufferEncoding): Record<string, string> {
+  const recode = (text: string): string => (/[^ -~]/.test(text) ? Buffer.from(text, from).toString(to) : text);
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, recode(String(value))]));
+}
+
+/** A store that knows no tags or ACLs may send the object, and the SDK would read all of it. */
+function isObjectInstead({ query = {} }: SdkRequest, { headers }: http.IncomingMessage): boolean {
+  return ("tagging" in query || "acl" in query) && Number(headers["content-length"]) > documentBytesMax;
 }
 
 function sendBody(clock: Clock, request: http.ClientRequest, body: Uint8Array, transfer: Transfer): void {
@@ -89,7 +101,14 @@ export class RequestHandler {
     const { protocol, method, hostname, port, headers } = asked;
     const body = asked.body instanceof Uint8Array ? asked.body : Buffer.from(asked.body ?? "");
     const [client, agent] = protocol === "https:" ? [https, this.#httpsAgent] : [http, this.#httpAgent];
-    const request = client.request({ agent, method, host: hostname.replace(/^\[(.*)\]$/, "$1"), port, path: targetOf(asked), headers });
+    const request = client.request({
+      agent,
+      method,
+      host: hostname.replace(/^\[(.*)\]$/, "$1"),
+      port,
+      path: targetOf(asked),
+      headers: recoded(headers, "utf8", "latin1"),
+    });
     const { promise, resolve, reject } = Promise.withResolvers<{ response: SdkResponse }>();
     let answer: http.IncomingMessage | null = null;
     const transfer: Transfer = {
@@ -110,8 +129,9 @@ export class RequestHandler {
       transfer.isCheapToRepeat = false;
       // After an early answer the connection is in the middle of a body.
       message.once("end", () => request.writableEnded || request.destroy());
-      const fields = Object.entries(message.headers).map(([name, value]) => [name, String(value)] as const);
-      resolve({ response: { statusCode: message.statusCode ?? 0, headers: Object.fromEntries(fields), body: message } });
+      if (isObjectInstead(asked, message))
+        return transfer.fail(Object.assign(new Error("it has ignored the query"), { $metadata: { httpStatusCode: 501 } }));
+      resolve({ response: { statusCode: message.statusCode ?? 0, headers: recoded(message.headers, "latin1", "utf8"), body: message } });
     });
     sendBody(this.#clock, request, body, transfer);
     return promise;

@@ -119,7 +119,10 @@ export async function addOrigin(host: OriginHost, request: OriginAddRequest): Pr
   try {
     await callsOf
       .ofInode(root)
-      .originMarkTop(root, { id, key: partsOfUrl(options.url).prefix, etag: "", serial: 0 }, options.writer !== undefined);
+      .originMarkTop(root, { id, key: partsOfUrl(options.url).prefix, etag: "", serial: 0 }, options.writer !== undefined, {
+        uid: options.uid,
+        gid: options.gid,
+      });
   } catch (reason) {
     if (CfsError.from(reason).code !== "NOT_EMPTY") throw reason;
     await keeper.store(id, null);

@@ -33,6 +33,18 @@ export interface Condition {
 export interface Upload extends Condition {
   /** The object carries it, so that a server knows its own upload after a lost answer. */
   readonly token: string;
+  readonly attributes?: ObjectAttributes;
+}
+
+/** What an object has beside its bytes. Only the bucket that has given them looks inside. */
+export type ObjectAttributes = Readonly<Record<string, unknown>>;
+
+/** Where a new object gets its attributes from, beside the object that it replaces. */
+export interface Heritage {
+  /** The key that a renamed file had. Else empty. */
+  readonly oldKey: string;
+  /** The object that it replaces is an earlier version of the same file. */
+  readonly isEdit: boolean;
 }
 
 export interface UploadInParts extends Upload {
@@ -41,10 +53,11 @@ export interface UploadInParts extends Upload {
 
 /** Each change of an object has a condition. A result of null says that it did not hold. */
 export interface BucketWrites {
+  /** It only reads. `firstBytes` are those of the new object, and null for a copy. */
+  attributesFor(upload: Upload, heritage: Heritage, firstBytes: Uint8Array | null): Promise<ObjectAttributes>;
   /** Gives the new ETag. */
   put(upload: Upload, bytes: Uint8Array): Promise<string | null>;
-  /** The object gets the metadata of `like`. */
-  begin(upload: Upload, like?: ObjectVersion): Promise<UploadInParts | null>;
+  begin(upload: Upload): Promise<UploadInParts>;
   /** Parts count from 1. */
   putPart(upload: UploadInParts, number: number, bytes: Uint8Array): Promise<string>;
   copyPart(upload: UploadInParts, number: number, source: ObjectVersion, range: ByteRange): Promise<string | null>;

@@ -14,6 +14,7 @@ import { InodeStock } from "./inode-stock.ts";
 import type { ListedFile, NamePage } from "./keys.ts";
 import { changeOriginIn } from "./origin-node.ts";
 import type { OriginNode } from "./origin-node.ts";
+import { isWatched } from "./write-back/doubts.ts";
 
 type Entry = Pick<NamedDirent, "name" | "ino">;
 export type Owner = Pick<Caller, "uid" | "gid">;
@@ -83,8 +84,10 @@ export class DirectoryChanges {
   /** Takes no lease if the directory has it all. Returns the files that a directory hides. */
   async take(directory: InodeNumber, page: Omit<NamePage, "skipped">, owner: Importer): Promise<ListedFile[]> {
     const { mayChange = always } = owner;
-    const [files, directories] = [page.files.filter(({ name }) => mayChange(name)), page.directories.filter(mayChange)];
     const state = this.#stateOf(directory);
+    const { id = 0, key = "" } = this.#node.marked(directory)?.mark ?? {};
+    const files = page.files.filter(({ name }) => mayChange(name) && !isWatched(state, id, key + name));
+    const directories = page.directories.filter(mayChange);
     const etagOf = (name: Name): string | undefined => {
       const dirent = state.dirent(directory, name);
       const inode = dirent?.kind === "file" ? state.inode(dirent.ino) : null;

@@ -2,10 +2,12 @@
 import { CfsError, isDefect } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
-import { noOriginSums, shardOf } from "@cfs/namespace";
+import type { Shards } from "@cfs/engine";
+import { noAttributeChange, noOriginSums, shardOf } from "@cfs/namespace";
 import type { OriginMark, OriginRange, OriginSums } from "@cfs/namespace";
 import { newCounts } from "./bucket.ts";
 import type { RequestCounts } from "./bucket.ts";
+import { root } from "./directory-changes.ts";
 import type { Owner } from "./directory-changes.ts";
 import { evictFiles, evictShare } from "./evictions.ts";
 import type { Fetcher } from "./fetcher.ts";
@@ -36,7 +38,8 @@ export interface NodeCalls {
   /** Null if this node can use it. A call would lose the next step of an error. */
   originProbe(access: BucketAccess, hasWriteBack: boolean): Promise<Pick<CfsError, "code" | "text" | "details"> | null>;
   originMake(parent: InodeNumber, name: Name, owner: Owner): Promise<void>;
-  originMarkTop(directory: InodeNumber, mark: OriginMark | null, hasWriteBack: boolean): Promise<void>;
+  /** With an owner, a directory that all may use becomes private to that owner first. */
+  originMarkTop(directory: InodeNumber, mark: OriginMark | null, hasWriteBack: boolean, owner?: Owner): Promise<void>;
   originLook(ino: InodeNumber, name: Name | null): Promise<number | null>;
   /** Begins with null. The result is the argument of the next call, and null at the end. */
   originRefresh(directory: InodeNumber, sinceMs: number | null): Promise<number | null>;
@@ -80,6 +83,18 @@ async function errorOfProbe(node: OriginNode, access: BucketAccess, hasWriteBack
   }
 }
 
+/**
+ * A mode that shuts others out was chosen. Any other comes from a umask, and says nothing of the
+ * bucket.
+ */
+async function makePrivate(node: OriginNode, shards: Shards, ino: InodeNumber, { uid, gid }: Owner): Promise<void> {
+  const inode = shards.ofInode(ino).state.inode(ino);
+  if (inode === null || inode.entryCount > 0 || (inode.mode & 0o007) === 0) return;
+  const by = { caller: { ...root, groups: null }, time: node.parts.clock.wallTime() };
+  const command = { ...noAttributeChange, ino, mode: inode.mode & 0o7700, uid, gid, ...by };
+  await shards.commit(shardOf(ino, shards.count), command, "the top of an origin was not made private");
+}
+
 export function nodeCalls(parts: NodeCallsParts): NodeCalls {
   const { node, changes, looks, fetcher } = parts;
   const { engine, clock } = node.parts;
@@ -103,11 +118,12 @@ export function nodeCalls(parts: NodeCallsParts): NodeCalls {
     },
     originMark: (ino) => node.marked(ino)?.mark ?? null,
     originProbe: (...what) => errorOfProbe(node, ...what),
-    originMake: (parent, name, owner) => changes.makeDirectories(parent, [name], owner),
-    originMarkTop: (directory, mark, hasWriteBack) =>
+    originMake: (parent, name, owner) => changes.makeDirectories(parent, [name], owner, 0o700),
+    originMarkTop: (directory, mark, hasWriteBack, owner) =>
       node.underLeases([directory], async (_open, shards) => {
         // The call may come twice.
         if ((node.marked(directory)?.mark.id ?? null) === (mark?.id ?? null)) return;
+        if (owner !== undefined) await makePrivate(node, shards, directory, owner);
         await changeOriginIn(shards, shardOf(directory, shards.count), {
           kind: "top",
           directory,

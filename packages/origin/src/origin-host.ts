@@ -19,6 +19,7 @@ import { OriginKeeper } from "./origin-keeper.ts";
 import { OriginNode } from "./origin-node.ts";
 import type { OriginParts } from "./origin-node.ts";
 import { Claims } from "./write-back/claims.ts";
+import { Writers } from "./write-back/writers.ts";
 
 const stepMs = 1_000;
 
@@ -40,7 +41,9 @@ export class OriginHost {
     const fills = (this.#fills = new Fills(node, demand));
     const fetcher = new Fetcher({ node, fills, onChanged: (ino) => this.#follow(ino) });
     const [claims, budget] = [new Claims(node, fetcher), new ByteBudget(Math.max(16 << 20, withinMemory(256 << 20, 1 / 12)))];
-    this.callsOf = engine.shards.offer(nodeCalls({ node, changes, looks, fetcher, claims, budget, demand, copies: new Set() }));
+    this.callsOf = engine.shards.offer(
+      nodeCalls({ node, changes, looks, fetcher, claims, writers: new Writers(), budget, demand, copies: new Set() }),
+    );
     this.keeper = new OriginKeeper(node, this.callsOf);
     engine.origin = {
       read: (range, cut) => fetcher.read(range, cut),

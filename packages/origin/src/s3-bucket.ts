@@ -13,8 +13,9 @@ import type { ByteRange } from "@cfs/object-store";
 import type { ObjectVersion, OriginBucket, RequestCounts } from "./bucket.ts";
 import { bytesOfText, decodeKey, textOfBytes } from "./keys.ts";
 import type { KeyPage, ObjectFacts } from "./keys.ts";
-import { etagOf, isMissing, S3Writes, tokenName } from "./s3-writes.ts";
-import type { Call } from "./s3-writes.ts";
+import { tokenName } from "./s3-attributes.ts";
+import type { Call } from "./s3-attributes.ts";
+import { etagOf, isMissing, S3Writes } from "./s3-writes.ts";
 import { partsOfUrl } from "./settings.ts";
 import type { BucketAccess } from "./settings.ts";
 
@@ -62,7 +63,7 @@ export class S3Bucket implements OriginBucket {
     this.access = access;
     this.#counts = counts;
     this.#breaker = new Breaker(clock);
-    this.writes = new S3Writes(() => this.#open(), counts);
+    this.writes = new S3Writes(clock, () => this.#open(), counts);
   }
 
   get isAway(): boolean {

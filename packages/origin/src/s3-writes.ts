@@ -1,17 +1,17 @@
 /**
  * The requests that change a bucket in a store with the API of S3. The caller repeats failed ones.
  */
-import { CfsError, shownName } from "@cfs/core";
+import { CfsError, shownName, wallMs } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import { md5Of, statusOf } from "@cfs/object-store";
 import type { ByteRange, S3Store } from "@cfs/object-store";
-import type { BucketWrites, Condition, ObjectVersion, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
+import type { BucketWrites, Condition, Heritage, ObjectAttributes, ObjectVersion, RequestCounts, Upload, UploadInParts } from "./bucket.ts";
 import { isUsableEtag, textOfBytes } from "./keys.ts";
+import { attributesFor, rightsToKeep, tokenName } from "./s3-attributes.ts";
+import type { Call, S3Attributes } from "./s3-attributes.ts";
 
-export type Call<Result> = Parameters<typeof S3Store.prototype.request<Result>>[0];
-
-/** The metadata `x-amz-meta-cfs-upload`. */
-export const tokenName = "cfs-upload";
-const rights = "allow s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload";
+const usualRights = "allow s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload";
+const rightsToRead = "allow s3:GetObject, and s3:GetObjectTagging for an object with tags";
 
 export function etagOf(text: string | undefined): string {
   return (text ?? "").replace(/^"|"$/g, "");
@@ -42,6 +42,16 @@ function placeOf({ key, uploadId }: Pick<UploadInParts, "key" | "uploadId">): { 
   return { Key: textOfBytes(key), UploadId: uploadId };
 }
 
+function newObjectOf({ key, token, attributes }: Upload): S3Attributes & { Key: string } {
+  const kept: S3Attributes = attributes ?? {};
+  return { ...kept, Key: textOfBytes(key), Metadata: { ...kept.Metadata, [tokenName]: token } };
+}
+
+function rightsFor({ attributes }: Upload): string {
+  const more = rightsToKeep(attributes ?? {});
+  return more.length === 0 ? usualRights : `${usualRights}; to keep what the old object has, also ${more.join(", ")}`;
+}
+
 /** The bytes of a file may be evicted on the strength of it. */
 function newEtag(text: string | undefined): string {
   if (isUsableEtag(etagOf(text))) return etagOf(text);
@@ -51,37 +61,40 @@ function newEtag(text: string | undefined): string {
 export class S3Writes implements BucketWrites {
   readonly #open: () => Promise<S3Store>;
   readonly #counts: RequestCounts;
+  readonly #clock: Clock;
 
-  constructor(open: () => Promise<S3Store>, counts: RequestCounts) {
+  constructor(clock: Clock, open: () => Promise<S3Store>, counts: RequestCounts) {
+    this.#clock = clock;
     this.#open = open;
     this.#counts = counts;
   }
 
+  attributesFor(upload: Upload, heritage: Heritage, firstBytes: Uint8Array | null): Promise<ObjectAttributes> {
+    const reader = {
+      nowMs: wallMs(this.#clock),
+      ask: <Result>(key: string, call: Call<Result>) => this.#send("headCount", key, call, rightsToRead),
+    };
+    return attributesFor(reader, upload, heritage, firstBytes);
+  }
+
   async put(upload: Upload, bytes: Uint8Array): Promise<string | null> {
-    const body = { Body: bytes, ContentMD5: (await md5Of(bytes)).toString("base64"), Metadata: { [tokenName]: upload.token } };
-    const request = { Key: textOfBytes(upload.key), ...body, ...conditionOf(upload) };
-    const etag = await this.#send("putCount", upload.key, (client, Bucket) =>
-      watched(upload, client.putObject({ Bucket, ...request })).then(({ ETag }) => newEtag(ETag), unlessRefused),
-    );
+    const body = { Body: bytes, ContentMD5: (await md5Of(bytes)).toString("base64") };
+    const request = { ...newObjectOf(upload), ...body, ...conditionOf(upload) };
+    const put: Call<string | null> = (client, Bucket) =>
+      watched(upload, client.putObject({ Bucket, ...request })).then(({ ETag }) => newEtag(ETag), unlessRefused);
+    const etag = await this.#send("putCount", upload.key, put, rightsFor(upload));
     this.#counts.sentBytes += bytes.length;
     return etag;
   }
 
-  async begin(upload: Upload, like?: ObjectVersion): Promise<UploadInParts | null> {
-    const old =
-      like &&
-      (await this.#send("headCount", like.key, (client, Bucket) =>
-        client.headObject({ Bucket, Key: textOfBytes(like.key) }).catch(unlessRefused),
-      ));
-    if (like !== undefined && etagOf(old?.ETag) !== like.etag) return null;
-    const { ContentType, ContentEncoding, ContentLanguage, ContentDisposition, CacheControl, StorageClass, Metadata } = old ?? {};
-    const kept = { ContentType, ContentEncoding, ContentLanguage, ContentDisposition, CacheControl, StorageClass };
-    const request = { Key: textOfBytes(upload.key), ...kept, Metadata: { ...Metadata, [tokenName]: upload.token } };
-    return this.#send("putCount", upload.key, async (client, Bucket) => {
+  begin(upload: Upload): Promise<UploadInParts> {
+    const request = newObjectOf(upload);
+    const begin: Call<UploadInParts> = async (client, Bucket) => {
       const { UploadId } = await client.createMultipartUpload({ Bucket, ...request });
       if (!UploadId) throw new Error("it has given no id for an upload");
       return { ...upload, uploadId: UploadId };
-    });
+    };
+    return this.#send("putCount", upload.key, begin, rightsFor(upload));
   }
 
   async putPart(upload: UploadInParts, number: number, bytes: Uint8Array): Promise<string> {
@@ -132,7 +145,7 @@ export class S3Writes implements BucketWrites {
     });
   }
 
-  async #send<Result>(kind: keyof RequestCounts, key: string, call: Call<Result>): Promise<Result> {
+  async #send<Result>(kind: keyof RequestCounts, key: string, call: Call<Result>, rights = usualRights): Promise<Result> {
     try {
       const store = await this.#open();
       return await store.request((...sent) => {

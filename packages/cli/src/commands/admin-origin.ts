@@ -84,7 +84,8 @@ async function runAdd(text: string, url: string, flags: AddFlags, ui: Ui): Promi
 function addCommand(ui: Ui): Command {
   return newCommand({
     name: "add",
-    description: "show a bucket in a new or empty directory; or change the options of an origin",
+    description:
+      "show a bucket in a new or empty directory, which only its owner can enter until a chmod; or change the options of an origin",
     examples: [
       ["cfs admin origin add /data s3://datasets/imagenet", "each server needs the AWS credentials"],
       ["cfs admin origin add /results s3://lab/results --write-back", "programs can write, and the bucket gets their files"],

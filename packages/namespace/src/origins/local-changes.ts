@@ -8,6 +8,7 @@
 import type { Name } from "@cfs/core";
 import type { Moment } from "../commands.ts";
 import { markValue } from "../keep/cache-marks.ts";
+import { rulesWithUploadOrder } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, State } from "../state/state.ts";
 import { storeXattr } from "../state/store-xattr.ts";
@@ -17,7 +18,7 @@ import { hasWriteBack, isBacked, isLocal, isOriginTop, localName, originName, un
 import type { OriginMark } from "./origin-records.ts";
 import { originMarkOf } from "./origin-state.ts";
 import { noOwnKey } from "./write-back-records.ts";
-import type { Waiting } from "./write-back-records.ts";
+import type { Move, Waiting } from "./write-back-records.ts";
 
 export interface Recorded {
   readonly origins: ContentState["origins"];
@@ -80,16 +81,46 @@ export function noteNewName(state: State, context: ApplyContext, inode: Inode, t
   unsent.queue(id, inode.ino, unsent.newChange(id, time), sentBytesOf(inode));
 }
 
-/** The inode no longer belongs under the key that it has. With `isMoved` it gets another one. */
-export function leaveKey(state: State, { origins: { unsent }, mark }: Recorded, inode: Inode, change: Waiting, isMoved: boolean): void {
-  const isDirectory = inode.kind === "directory";
+export function keepsOrder(state: State): boolean {
+  return (state.content?.superblock()?.rulesVersion ?? 0) >= rulesWithUploadOrder;
+}
+
+/** `above`: the inode follows the rename of its directory, and keeps its place in that. */
+function moveOf(old: Move | undefined, change: Waiting, oldKey: string, above: Move | null): Move {
+  const kept = { oldKey: old?.oldKey || oldKey };
+  if (above === null) return { serial: change.lastSerial, innerSerial: 0, depth: 0, ...kept };
+  if (old !== undefined && old.serial > above.serial) return { ...old, ...kept };
+  return { serial: above.serial, innerSerial: Math.max(old?.serial ?? 0, above.innerSerial), depth: above.depth + 1, ...kept };
+}
+
+/**
+ * The inode no longer belongs under the key that it has. With `isMoved` it gets another one.
+ *
+ * A file that goes before its upload leaves a record too, because a deletion may have waited for
+ * that upload. It must then wait for the uploads that have made this file needless.
+ */
+export function leaveKey(
+  state: State,
+  { origins: { unsent }, mark }: Recorded,
+  inode: Inode,
+  change: Waiting,
+  isMoved: boolean,
+  above: Move | null = null,
+): void {
+  const [isDirectory, old] = [inode.kind === "directory", unsent.inode(mark.id, inode.ino)];
   const key = isDirectory ? mark.key : (keyOf(state, inode) ?? "");
   const mayExist = key !== "" && key.length <= keyBytesMax && isExported(key);
-  const isSeen = isDirectory || (isBacked(inode) && mark.key === key && unsent.inode(mark.id, inode.ino) === null);
-  const own = mayExist ? (unsent.key(mark.id, key) ?? (isSeen ? { ...noOwnKey, etag: mark.etag } : null)) : null;
-  if (own !== null) unsent.markGone(mark.id, key, own, change, isDirectory ? 0 : inode.ino);
-  if (isMoved) unsent.queue(mark.id, inode.ino, change, sentBytesOf(inode), isDirectory && mayExist ? key : "");
-  else unsent.setInode(mark.id, inode.ino, null);
+  const isSeen = isDirectory || (isBacked(inode) && mark.key === key && old === null);
+  const lost = (!isMoved && !isDirectory && keepsOrder(state) && old?.waiting) || null;
+  // Below a held prefix, the object of another file may have this key.
+  const isKnown = isSeen || (lost !== null && !unsent.isHeld(mark.id, key));
+  const own = mayExist ? (unsent.key(mark.id, key) ?? (isKnown ? { ...noOwnKey, etag: isSeen ? mark.etag : "" } : null)) : null;
+  const gone = { ...change, ...(lost && { firstSerial: lost.firstSerial, firstMs: lost.firstMs }) };
+  if (own !== null) unsent.markGone(mark.id, key, own, gone, isDirectory ? 0 : inode.ino);
+  if (!isMoved) return unsent.setInode(mark.id, inode.ino, null);
+  const oldKey = own !== null && own.etag + own.token !== "" ? key : "";
+  const move = keepsOrder(state) ? moveOf(old?.move, change, oldKey, above) : undefined;
+  unsent.queue(mark.id, inode.ino, change, sentBytesOf(inode), isDirectory && mayExist ? key : "", move);
 }
 
 /** The inode still has its name in `parent`. */

@@ -13,7 +13,7 @@ import { RecordCache } from "../state/record-cache.ts";
 import type { OriginSums } from "./origin-records.ts";
 import { doubtCodec, frozenCopyCodec, ownKeyCodec, unsentInodeCodec } from "./write-back-format.ts";
 import { noOwnKey } from "./write-back-records.ts";
-import type { Doubt, OwnKey, UnsentInode, Waiting } from "./write-back-records.ts";
+import type { Doubt, Move, OwnKey, UnsentInode, Waiting } from "./write-back-records.ts";
 
 interface Sums {
   sums(id: number): OriginSums;
@@ -90,9 +90,16 @@ export class UnsentState {
   }
 
   /** A directory keeps the first prefix that it holds, because its objects are still there. */
-  queue(id: number, ino: InodeNumber, change: Waiting, sizeBytes: number, heldKey = ""): void {
+  queue(id: number, ino: InodeNumber, change: Waiting, sizeBytes: number, heldKey = "", newMove?: Move): void {
     const old = this.inode(id, ino);
-    this.setInode(id, ino, { waiting: joined(old?.waiting ?? null, change), etag: "", sizeBytes, heldKey: old?.heldKey || heldKey });
+    const move = newMove ?? old?.move;
+    this.setInode(id, ino, {
+      waiting: joined(old?.waiting ?? null, change),
+      etag: "",
+      sizeBytes,
+      heldKey: old?.heldKey || heldKey,
+      ...(move && { move }),
+    });
   }
 
   key(id: number, key: string): OwnKey | null {

@@ -3,7 +3,7 @@
  * version.
  *
  *     waiting   | has 1 | firstSerial v | lastSerial v | firstMs v | lastMs v |
- *     inode     | waiting | etag | size v | heldKey |
+ *     inode     | waiting | etag | size v | heldKey | and after a rename: serial v | innerSerial v | depth v | oldKey |
  *     key       | etag | waiting | holder v | holdCount v | token | uploadId | isAsked 1 |
  *     copy      | id v |
  *     doubt     | untilMs v |
@@ -52,11 +52,20 @@ export function readImportedFile(reader: ByteReader): ImportedFile {
 
 export const unsentInodeCodec: RecordCodec<UnsentInode> = recordCodec<UnsentInode>(
   "an unsent file of an origin",
-  (writer, { waiting, etag, sizeBytes, heldKey }) => {
+  (writer, { waiting, etag, sizeBytes, heldKey, move }) => {
     writeOptional(writer, waiting, writeWaiting);
     writer.latin1(etag).varint(sizeBytes).latin1(heldKey);
+    if (move !== undefined) writer.varint(move.serial).varint(move.innerSerial).varint(move.depth).latin1(move.oldKey);
   },
-  (reader) => ({ waiting: readOptional(reader, readWaiting), etag: reader.latin1(), sizeBytes: reader.varint(), heldKey: reader.latin1() }),
+  (reader) => ({
+    waiting: readOptional(reader, readWaiting),
+    etag: reader.latin1(),
+    sizeBytes: reader.varint(),
+    heldKey: reader.latin1(),
+    ...(reader.remaining > 0 && {
+      move: { serial: reader.varint(), innerSerial: reader.varint(), depth: reader.varint(), oldKey: reader.latin1() },
+    }),
+  }),
 );
 
 export const ownKeyCodec: RecordCodec<OwnKey> = recordCodec<OwnKey>(

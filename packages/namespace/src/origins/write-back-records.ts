@@ -11,6 +11,18 @@ export interface Waiting {
   readonly lastMs: number;
 }
 
+/** The renames that the bucket lacks. They decide which earlier uploads the inode waits for. */
+export interface Move {
+  /** Of the last rename of the inode, or of a directory above it. */
+  readonly serial: number;
+  /** Of the last rename inside that directory. 0 without one. */
+  readonly innerSerial: number;
+  /** So many levels above the inode lies the renamed directory. 0 for its own rename. */
+  readonly depth: number;
+  /** The key whose object it had before. Else empty. */
+  readonly oldKey: string;
+}
+
 /** A local file, or a file or directory that the bucket lacks under its present name. */
 export interface UnsentInode {
   /** Null: the object with `etag` has all of this local file. Without an ETag it is in doubt. */
@@ -19,13 +31,18 @@ export interface UnsentInode {
   readonly sizeBytes: number;
   /** The old prefix of a directory that has not followed its rename. Else empty. */
   readonly heldKey: string;
+  /** Since `rulesWithUploadOrder`. */
+  readonly move?: Move;
 }
 
 /** A key that cfs may write or delete, because no backed file stands for it any more. */
 export interface OwnKey {
   /** Of the version that cfs has seen. Empty: there was no object. */
   readonly etag: string;
-  /** Its name has gone. Nothing else permits a DELETE. */
+  /**
+   * Its name has gone. Nothing else permits a DELETE. If the bucket never got the file, this begins
+   * with the first change of that file.
+   */
   readonly gone: Waiting | null;
   /** The file that had the name. It may still need the object. */
   readonly holder: InodeNumber | 0;

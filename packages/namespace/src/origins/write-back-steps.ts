@@ -19,7 +19,7 @@ import { regionBytes } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { storeXattr } from "../state/store-xattr.ts";
-import { leaveKey, makeLocal, recordedOf } from "./local-changes.ts";
+import { keepsOrder, leaveKey, makeLocal, recordedOf } from "./local-changes.ts";
 import { originMarkCodec } from "./origin-format.ts";
 import { finalKeyOf, keyOf, lostKeyName } from "./origin-keys.ts";
 import { isBacked, isLocal, isUnlisted, lacksBytes, localName, originName } from "./origin-marks.ts";
@@ -29,7 +29,7 @@ import type { OriginMark } from "./origin-records.ts";
 import { originMarkOf } from "./origin-state.ts";
 import { millisecondsOf } from "./unsent-state.ts";
 import { frozenStepBytes, noOwnKey } from "./write-back-records.ts";
-import type { WriteBackStep } from "./write-back-records.ts";
+import type { Waiting, WriteBackStep } from "./write-back-records.ts";
 
 type Step<Kind> = WriteBackStep & { readonly kind: Kind };
 
@@ -120,14 +120,20 @@ function sent(origin: Origin, { ino, key, etag, serial, time }: Step<"sent">): O
   const [entry, own] = [unsent.inode(id, ino), unsent.key(id, key)];
   const isThere = key === "" || (own !== null && inode !== null && keyOf(state, inode) === key);
   const isBack = isThere && (own?.gone?.lastSerial ?? 0) <= serial;
-  if (own !== null)
-    unsent.setKey(id, key, { ...own, etag, token: "", uploadId: "", isAsked: false, ...(isBack && { gone: null, holder: 0 }) });
+  const later = (waiting: Waiting): Waiting => ({ ...waiting, firstSerial: serial + 1, firstMs: millisecondsOf(time) });
+  if (own !== null) {
+    // The file has arrived after all, so nothing that came before its upload waits for it any more.
+    const gone =
+      own.gone !== null && own.gone.firstSerial <= serial && own.gone.lastSerial > serial && keepsOrder(state) ? later(own.gone) : own.gone;
+    unsent.setKey(id, key, { ...own, etag, token: "", uploadId: "", isAsked: false, gone, ...(isBack && { gone: null, holder: 0 }) });
+  }
   if (!isThere || entry === null || entry.waiting === null) return done;
+  const { move, ...settled } = entry;
   if (entry.waiting.lastSerial > serial)
-    unsent.setInode(id, ino, { ...entry, waiting: { ...entry.waiting, firstSerial: serial + 1, firstMs: millisecondsOf(time) } });
+    unsent.setInode(id, ino, { ...((move?.serial ?? 0) > serial ? entry : settled), waiting: later(entry.waiting) });
   else if (key === "" || inode === null) unsent.setInode(id, ino, null);
   else if (!isBacked(inode))
-    unsent.setInode(id, ino, { ...entry, waiting: null, etag: unsent.doubtEndMs(id, key, etag) === null ? etag : "" });
+    unsent.setInode(id, ino, { ...settled, waiting: null, etag: unsent.doubtEndMs(id, key, etag) === null ? etag : "" });
   else {
     setMark(state, inode, { key, etag });
     unsent.setInode(id, ino, null);
@@ -156,7 +162,7 @@ function follow(origin: Origin, { directory, names, isLast }: Step<"follow">): O
     const dirent = state.dirent(directory, name);
     const child = dirent && inodeOf(origin, dirent.ino);
     const recorded = child && recordedOf(state, child);
-    if (child !== null && recorded !== null) leaveKey(state, recorded, child, change, true);
+    if (child !== null && recorded !== null) leaveKey(state, recorded, child, change, true, entry.move ?? null);
   }
   if (!isLast) return done;
   setMark(state, inode, { key });

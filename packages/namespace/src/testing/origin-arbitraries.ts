@@ -15,7 +15,9 @@ export const sums: Arbitrary<object> = fc.record(Object.fromEntries(Object.keys(
 
 const waiting = fc.option(fc.record({ firstSerial: safe, lastSerial: safe, firstMs: safe, lastMs: safe }));
 const imported = fc.record({ name: names, ino: inodeNumbers, sizeBytes: safe, mtime: time, etag: names });
-export const unsentInodes: Arbitrary<object> = fc.record({ waiting, etag: names, sizeBytes: safe, heldKey: names });
+const unsent = { waiting, etag: names, sizeBytes: safe, heldKey: names };
+const move = fc.record({ serial: safe, innerSerial: safe, depth: safe, oldKey: names });
+export const unsentInodes: Arbitrary<object> = fc.oneof(fc.record(unsent), fc.record({ ...unsent, move }));
 export const ownKeys: Arbitrary<object> = fc.record({
   etag: names,
   gone: waiting,

@@ -5,7 +5,7 @@
 import { hash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { MockWrites, versionOfBytes } from "./mock-writes.ts";
@@ -76,6 +76,10 @@ export class MockBucket {
   pageKeys = 1_000;
   keepsVersions = false;
   isWritable = false;
+  /** The keys of cfs may read tags, ACLs and the default lock. */
+  showsAttributes = true;
+  /** Of new objects, in the mode GOVERNANCE. */
+  defaultLockDays = 0;
   readonly writes: MockWrites = new MockWrites({ get: (key) => this.objectAt(key), set: (...what) => this.#set(...what) });
   /** Further keys, which must rise with their index. */
   computed: { readonly count: number; readonly keyAt: (index: number) => string; readonly sizeBytes: number } | null = null;
@@ -101,8 +105,8 @@ export class MockBucket {
   }
 
   /** A number is the size of computed content. Null deletes. */
-  put(key: string, content: Uint8Array | number | null): void {
-    this.#set(key, content === null ? null : versionOf(key, content));
+  put(key: string, content: Uint8Array | number | null, headers: IncomingHttpHeaders = {}): void {
+    this.#set(key, content === null ? null : { ...versionOf(key, content), headers });
   }
 
   /** Without the computed keys. */
@@ -147,13 +151,32 @@ export class MockBucket {
     return `<ListBucketResult>${head}${items.join("")}</ListBucketResult>`;
   }
 
+  #attributes(part: string, key: string): string {
+    const { "x-amz-tagging": tags = "", "x-amz-acl": acl, "x-amz-grant-read": readers = "" } = this.objectAt(key)?.headers ?? {};
+    if (part === "object-lock") {
+      const rule = `<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>${this.defaultLockDays}</Days></DefaultRetention></Rule>`;
+      return `<ObjectLockConfiguration>${this.defaultLockDays > 0 ? rule : ""}</ObjectLockConfiguration>`;
+    }
+    const pairs = [...new URLSearchParams(String(tags))].map(([name, value]) => `<Tag><Key>${name}</Key><Value>${value}</Value></Tag>`);
+    if (part === "tagging") return `<Tagging><TagSet>${pairs.join("")}</TagSet></Tagging>`;
+    const grant = (grantee: string, permission: string): string =>
+      `<Grant><Grantee>${grantee}</Grantee><Permission>${permission}</Permission></Grant>`;
+    const grants = [
+      grant("<ID>owner</ID>", "FULL_CONTROL"),
+      acl === "public-read" ? grant("<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI>", "READ") : "",
+      ...[...String(readers).matchAll(/id="(\w+)"/g)].map(([, id]) => grant(`<ID>${id}</ID>`, "READ")),
+    ];
+    return `<AccessControlPolicy><Owner><ID>owner</ID></Owner><AccessControlList>${grants.join("")}</AccessControlList></AccessControlPolicy>`;
+  }
+
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { url = "", method = "", headers } = request;
     const { pathname, searchParams: query } = new URL(url, this.endpoint);
     const [, name, ...parts] = pathname.split("/");
     const path = decodeURIComponent(parts.join("/"));
     const ofBucket = query.has("versions") ? "versions" : "list";
-    const kind = method === "HEAD" ? "head" : method !== "GET" ? "other" : path === "" ? ofBucket : "get";
+    const part = ["tagging", "acl", "object-lock"].find((one) => query.has(one));
+    const kind = method === "HEAD" || part !== undefined ? "head" : method !== "GET" ? "other" : path === "" ? ofBucket : "get";
     const key = path || (query.get("prefix") ?? "");
     const refuse = (status: number, code: string): void => void response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`);
     this.counts[kind]++;
@@ -169,6 +192,7 @@ export class MockBucket {
       if (fault === "mute") return void response.destroy();
       return void response.writeHead(answer.status, answer.etag === undefined ? {} : { ETag: `"${answer.etag}"` }).end(answer.body);
     }
+    if (part !== undefined) return this.showsAttributes ? void response.end(this.#attributes(part, key)) : refuse(403, "AccessDenied");
     if (kind === "list") return void response.end(this.#listing(query));
     const versions = this.#versions.get(key) ?? [];
     if (kind === "versions") {

@@ -8,7 +8,7 @@ export interface MockVersion {
   readonly etag: string;
   readonly sizeBytes: number;
   readonly bytesAt: (offsetBytes: number, lengthBytes: number) => Uint8Array;
-  /** Its type and metadata. */
+  /** Its type, metadata, encryption, tags, lock and ACL, as they were sent. */
   readonly headers?: IncomingHttpHeaders;
 }
 
@@ -36,8 +36,9 @@ export function versionOfBytes(bytes: Uint8Array): MockVersion {
 }
 
 const refusal = (status: number, code: string): MockAnswer => ({ status, body: `<Error><Code>${code}</Code></Error>` });
+const keptNames = /^(content-(type|encoding)$|cache-control|x-amz-(meta-|server-side|tagging|object-lock|acl|grant-))/;
 const keptOf = (headers: IncomingHttpHeaders): IncomingHttpHeaders =>
-  Object.fromEntries(Object.entries(headers).filter(([name]) => name === "content-type" || name.startsWith("x-amz-meta-")));
+  Object.fromEntries(Object.entries(headers).filter(([name]) => keptNames.test(name)));
 
 export class MockWrites {
   /** The method whose conditions it ignores. POST completes an upload in parts. */

@@ -6,8 +6,8 @@
  */
 import type { Name } from "@cfs/core";
 import { finalKeyOf } from "@cfs/namespace";
-import type { OwnKey } from "@cfs/namespace";
-import { doubtLastRequest, withCondition } from "./doubts.ts";
+import type { Doubt, OwnKey } from "@cfs/namespace";
+import { beginWatch, doubt, doubtLastRequest, endWatch, isLateUpload, isOver, withCondition } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import { freeObject } from "./holders.ts";
 
@@ -23,6 +23,7 @@ async function deletePrefix(errand: Errand, key: string): Promise<boolean> {
   if (next?.key.startsWith(key) === true) return false;
   const found = await errand.bucket.head(key);
   if (found?.sizeBytes === 0) await errand.writes.delete({ key, oldEtag: found.etag });
+  await beginWatch(errand, key);
   return forget(errand, key);
 }
 
@@ -31,11 +32,34 @@ async function deleteObject(errand: Errand, key: string, { etag: seenEtag, token
   const found = token === "" ? null : await errand.bucket.head(key);
   const etag = found?.token === token ? found.etag : seenEtag;
   if (etag !== "") await errand.take({ kind: "learn", key, etag, isAsked: true });
-  const hasOther = etag === "" ? found !== null : !(await withCondition(errand, key, etag, (one) => errand.writes.delete(one)));
+  const hasOther =
+    etag === "" ? found !== null : !(await withCondition(errand, { key, oldEtag: etag, token: "" }, (one) => errand.writes.delete(one)));
+  await beginWatch(errand, key);
   await forget(errand, key);
+  if (hasOther) await showOther(errand, key);
+  return true;
+}
+
+/** Another program has written the key. */
+async function showOther(errand: Errand, key: string): Promise<void> {
   const begin = key.lastIndexOf("/") + 1;
-  const directory = hasOther ? errand.inodeAt(key.slice(0, begin)) : null;
+  const directory = begin < key.length ? errand.inodeAt(key.slice(0, begin)) : null;
   if (directory?.kind === "directory") await errand.parts.looks.check(directory.ino, key.slice(begin) as Name);
+}
+
+/** One look at a watched key. While the key has a record, its own errands meet such an object. */
+export async function deleteLateUpload(errand: Errand, watch: Doubt): Promise<boolean> {
+  const [{ key }, isLast] = [watch, isOver(errand, watch)];
+  if (!errand.isInDoubt(key, watch.etag)) return false;
+  const found = errand.own(key) === null ? await errand.bucket.head(key) : null;
+  if (found !== null && isLateUpload(errand, key, found.token)) {
+    // This request can be late too.
+    await doubt(errand, key, found.etag);
+    await errand.writes.delete({ key, oldEtag: found.etag });
+    return true;
+  }
+  if (found !== null || isLast) await endWatch(errand, key);
+  if (found !== null) await showOther(errand, key);
   return true;
 }
 

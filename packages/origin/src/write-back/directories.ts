@@ -2,8 +2,10 @@
  * Sends a directory: a renamed one hands that on to its entries, and an empty one gets an object.
  */
 import type { InodeNumber } from "@cfs/core";
-import { shownName } from "@cfs/core";
+import { CfsError, shownName } from "@cfs/core";
 import { isExported, isUnlisted, keyBytesMax, listDirectory, originItemsMax } from "@cfs/namespace";
+import type { Condition } from "../bucket.ts";
+import { doubtUpload, endWatch, withCondition } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import { NotYet } from "./errands.ts";
 
@@ -18,7 +20,14 @@ async function follow(errand: Errand, directory: InodeNumber): Promise<boolean> 
 }
 
 async function putMarker(errand: Errand, key: string): Promise<void> {
-  if ((await errand.writes.put({ key, oldEtag: "", token: errand.parts.node.newToken() }, new Uint8Array(0))) !== null) return;
+  const upload = { key, oldEtag: "", token: errand.parts.node.newToken() };
+  const put = (condition: Condition): Promise<string | null> =>
+    errand.writes.put({ ...upload, ...condition }, new Uint8Array(0)).catch(async (reason: unknown) => {
+      // No record tells the next errand of this request.
+      if (CfsError.from(reason).code === "UNREACHABLE") await doubtUpload(errand, key, upload.token);
+      throw reason;
+    });
+  if ((await withCondition(errand, upload, put)) !== null) return;
   const [first] = await errand.bucket.firstKeys(key, 1);
   if (first !== undefined && (first.key === key || errand.own(first.key) === null)) return;
   throw new NotYet("IO", `the store refuses an object for the empty directory ${shownName(key)}`, {
@@ -39,6 +48,7 @@ export async function sendDirectory(errand: Errand, ino: InodeNumber, key: strin
   if (inode.entryCount === 0 && isExported(key) && key.length <= keyBytesMax) {
     if (errand.isHeld(key)) return false;
     await putMarker(errand, key);
+    await endWatch(errand, key);
   }
   return errand.take({ kind: "sent", ino, key: "", etag: "", serial: errand.serial, time: errand.time }, [key]);
 }

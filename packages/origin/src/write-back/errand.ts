@@ -18,12 +18,14 @@ import type { Marked, OriginNode } from "../origin-node.ts";
 import { partsOfUrl } from "../settings.ts";
 import type { OriginSetting } from "../settings.ts";
 import type { Claims } from "./claims.ts";
+import type { Writers } from "./writers.ts";
 
 export interface WriteBackParts {
   readonly node: OriginNode;
   readonly changes: DirectoryChanges;
   readonly looks: DirectoryLooks;
   readonly claims: Claims;
+  readonly writers: Writers;
   readonly demand: Demand;
   /** For the bytes on their way to all buckets. */
   readonly budget: ByteBudget;

@@ -81,6 +81,10 @@ export class Errands {
     return this.#ended.promise;
   }
 
+  get isIdle(): boolean {
+    return this.#running.size === 0;
+  }
+
   get isFull(): boolean {
     return this.#running.size >= runningMax;
   }

@@ -8,16 +8,18 @@ import type { InodeNumber } from "@cfs/core";
 import { isBacked, isExported, keyBytesMax } from "@cfs/namespace";
 import type { Upload } from "../bucket.ts";
 import { moveToConflicts } from "./conflicts.ts";
-import { doubtLastRequest, withCondition } from "./doubts.ts";
+import { doubtLastRequest, endWatch, isLateUpload, withCondition } from "./doubts.ts";
 import type { Errand } from "./errand.ts";
 import { NotYet } from "./errands.ts";
 import { freeObject } from "./holders.ts";
 import { Transfer } from "./transfers.ts";
 
-/** `key` is its final one. False if the file must wait for other work. */
-export async function sendFile(errand: Errand, ino: InodeNumber, key: string): Promise<boolean> {
-  const sent = (sentKey: string, etag: string): Promise<boolean> =>
-    errand.take({ kind: "sent", ino, key: sentKey, etag, serial: errand.serial, time: errand.time }, [key]);
+/** `key` is its final one. False if the file must wait for other work, or for its writer. */
+export async function sendFile(errand: Errand, ino: InodeNumber, key: string, mayBeOpen: boolean): Promise<boolean> {
+  const sent = async (sentKey: string, etag: string): Promise<boolean> => {
+    await endWatch(errand, key);
+    return errand.take({ kind: "sent", ino, key: sentKey, etag, serial: errand.serial, time: errand.time }, [key]);
+  };
   if (!isExported(key)) return sent("", "");
   // A rename of a directory has made it so long.
   if (key.length > keyBytesMax) return moveToConflicts(errand, ino, key, null);
@@ -32,9 +34,11 @@ export async function sendFile(errand: Errand, ino: InodeNumber, key: string): P
   // An earlier attempt can still arrive, so it shares its token with this one.
   const upload = { key, oldEtag: own?.etag ?? "", token: own?.token || errand.parts.node.newToken() };
   const { sizeBytes } = inode;
-  const result = await withCondition(errand, key, upload.oldEtag, (condition) => {
-    const transfer = new Transfer(errand, ino, { ...upload, ...condition });
-    return isBacked(inode) && inode.hasExtents ? transfer.copy({ ...mark, sizeBytes }) : transfer.upload(sizeBytes);
+  const oldKey = isBacked(inode) ? mark.key : (errand.entry(ino)?.move?.oldKey ?? "");
+  const heritage = { oldKey: oldKey === key && !isBacked(inode) ? "" : oldKey, isEdit: own !== null && own.gone === null };
+  const result = await withCondition(errand, upload, (condition) => {
+    const transfer = new Transfer(errand, ino, { ...upload, ...condition }, heritage);
+    return isBacked(inode) && inode.hasExtents ? transfer.copy({ ...mark, sizeBytes }) : transfer.upload(sizeBytes, mayBeOpen);
   });
   if (result === "changed") return false;
   const claim = (): Promise<unknown> => unless(["STALE_HANDLE"], () => errand.parts.claims.claim(ino));
@@ -51,7 +55,8 @@ export async function sendFile(errand: Errand, ino: InodeNumber, key: string): P
 async function afterRefusal(errand: Errand, ino: InodeNumber, { key, oldEtag, token }: Upload, isLost: boolean): Promise<boolean> {
   const found = await errand.bucket.head(key);
   const etag = found?.etag ?? "";
-  if (isLost || (found !== null && found.token !== token && etag !== oldEtag)) return moveToConflicts(errand, ino, key, found);
+  const isOwn = found !== null && (found.token === token || isLateUpload(errand, key, found.token));
+  if (isLost || (found !== null && !isOwn && etag !== oldEtag)) return moveToConflicts(errand, ino, key, found);
   if (etag !== oldEtag) return errand.take({ kind: "learn", key, etag, isAsked: false });
   // Some stores cannot have a key beside a folder of its name.
   const [below] = found === null && errand.own(`${key}/`) === null ? await errand.bucket.firstKeys(`${key}/`, 1) : [];

@@ -29,17 +29,21 @@ export async function readFrozen(errand: Errand, copy: InodeNumber, offsetBytes:
   return bytes;
 }
 
-/** The copy shares the extents of the file. Undefined if the file is gone or backed by now. */
+/**
+ * The copy shares the extents of the file. Undefined if the file has a writer, is gone or is
+ * backed.
+ */
 export async function withFrozen<Result>(
   errand: Errand,
   ino: InodeNumber,
+  mayBeOpen: boolean,
   work: (copy: InodeNumber, sizeBytes: number) => Promise<Result>,
 ): Promise<Result | undefined> {
-  const { changes, copies } = errand.parts;
+  const { changes, copies, writers } = errand.parts;
   const [copy] = (await changes.stock.inSlot(shardKeyOf(ino), 1)) as [InodeNumber];
   copies.add(copy);
   try {
-    const isWhole = await errand.parts.node.underLeases([ino], async () => {
+    const isWhole = await writers.whileWhole(errand, ino, mayBeOpen, async () => {
       for (
         let offsetBytes = 0;
         offsetBytes === 0 || offsetBytes < (errand.state.inode(ino)?.sizeBytes ?? Infinity);
@@ -48,7 +52,7 @@ export async function withFrozen<Result>(
         if (!(await errand.take({ kind: "freeze", ino, copy, offsetBytes, time: errand.time }))) return false;
       return true;
     });
-    const frozen = isWhole ? errand.state.inode(copy) : null;
+    const frozen = isWhole === true ? errand.state.inode(copy) : null;
     return frozen === null ? undefined : await work(copy, frozen.sizeBytes);
   } finally {
     // The next pass thaws it.

@@ -4,28 +4,23 @@
  */
 import { unless } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { finalKeyOf, isBacked } from "@cfs/namespace";
+import { isBacked } from "@cfs/namespace";
 import type { Errand } from "./errand.ts";
-
-/** A longer row of renames is cut by a fetch, because its copies would run one after the other. */
-const rowMax = 64;
+import { comparePlaces, placeOf } from "./order.ts";
 
 /** Null if no file needs the object. */
-function holderOf(errand: Errand, key: string | null): InodeNumber | null {
-  const { inode, mark } = (key !== null && errand.marked(errand.own(key)?.holder ?? 0)) || {};
+function holderOf(errand: Errand, key: string): InodeNumber | null {
+  const { inode, mark } = errand.marked(errand.own(key)?.holder ?? 0) ?? {};
   return inode?.hasExtents === true && isBacked(inode) && mark?.key === key ? inode.ino : null;
 }
 
-/** The copy of the holder waits for that of the writer, as after a swap of two names. */
-function waitsFor(errand: Errand, holder: InodeNumber, writer: InodeNumber): boolean {
-  let ino: InodeNumber | null = holder;
-  for (let count = 0; count < rowMax && ino !== writer; count++) {
-    const inode = errand.state.inode(ino);
-    const next: InodeNumber | null = inode && holderOf(errand, finalKeyOf(errand.state, inode));
-    if (next === null || next === ino) return false;
-    ino = next;
-  }
-  return true;
+/** Else the copy of the holder may itself wait for the writer, as after a swap of two names. */
+function comesBefore(errand: Errand, holder: InodeNumber, writer: InodeNumber): boolean {
+  const [one, other] = [holder, writer].map((ino) => {
+    const [inode, entry] = [errand.state.inode(ino), errand.entry(ino)];
+    return inode && entry && placeOf(inode, entry);
+  });
+  return !one || !other || comparePlaces(one, other) < 0;
 }
 
 /** Before `writer` replaces the object, or with null before its deletion. False: not yet. */
@@ -33,7 +28,7 @@ export async function freeObject(errand: Errand, key: string, writer: InodeNumbe
   const holder = holderOf(errand, key);
   if (holder === null || holder === writer) return true;
   const getsCopy = (errand.entry(holder)?.waiting ?? null) !== null;
-  if (getsCopy && (writer === null || !waitsFor(errand, holder, writer))) return false;
+  if (getsCopy && (writer === null || comesBefore(errand, holder, writer))) return false;
   // If another program has replaced the object, the condition of the request keeps that one.
   await unless(["STALE_HANDLE"], () => errand.parts.claims.claim(holder));
   return true;

@@ -20,8 +20,8 @@ export async function probeWrites(bucket: OriginBucket, token: string): Promise<
   const put = (oldEtag: string): Promise<string | null> => writes.put(on(oldEtag), Buffer.from(`cfs ${oldEtag}`));
   const putInParts = async (oldEtag: string): Promise<string | null> => {
     const upload = await writes.begin(on(oldEtag));
-    const etag = upload && (await writes.complete(upload, [await writes.putPart(upload, 1, Buffer.from(`part ${oldEtag}`))]));
-    if (upload !== null && etag === null) await writes.abort(upload);
+    const etag = await writes.complete(upload, [await writes.putPart(upload, 1, Buffer.from(`part ${oldEtag}`))]);
+    if (etag === null) await writes.abort(upload);
     return etag;
   };
   let etag = await put("");

@@ -2,7 +2,7 @@
  * The worker of one origin with write-back, on the leader of its shard
  * (docs/internals/write-back.md).
  */
-import { CfsError, pause, waitAtMost, wallMs } from "@cfs/core";
+import { CfsError, pause, RecentMap, shownName, waitAtMost, wallMs } from "@cfs/core";
 import { originItemsMax } from "@cfs/namespace";
 import type { KvState, WriteBackStep } from "@cfs/namespace";
 import { changeOriginIn } from "../origin-node.ts";
@@ -12,6 +12,7 @@ import { Errand } from "./errand.ts";
 import type { WriteBackParts } from "./errand.ts";
 import { Errands } from "./errands.ts";
 import { Pass } from "./pass.ts";
+import type { Flush } from "./pass.ts";
 
 export interface SenderFigures {
   readonly lagMs: number;
@@ -40,6 +41,8 @@ const recordRestMs = 0.05;
 /** A flush asks more often. */
 const hurryMs = 3_000;
 const flushStepMs = 250;
+/** A flush that has moved nothing for so long waits for a file that it must not send. */
+const stalledMs = 12_000;
 
 export class Sender {
   readonly #parts: WriteBackParts;
@@ -47,6 +50,9 @@ export class Sender {
   readonly #errands: Errands;
   #isRunning = false;
   #hurryUntilMs = -Infinity;
+  /** The newest one. It counts while the sender is hurried. */
+  #flush: Flush | null = null;
+  readonly #watchedMs = new RecentMap<string, number>(262_144);
   /** Null before the first pass of this roster, and without records. */
   #last: Pass | null = null;
   #passed = Promise.withResolvers<void>();
@@ -120,9 +126,16 @@ export class Sender {
   async #run(): Promise<void> {
     const { node } = this.#parts;
     const isHurried = (): boolean => this.#nowMs < this.#hurryUntilMs || this.#parts.demand.isAwaited;
+    const flush = (): Flush | null => (this.#nowMs < this.#hurryUntilMs ? this.#flush : null);
     for (let doneCount = -1; this.#hasWork;) {
       const [setting, bucket] = [await node.settingOf(this.#id), await node.bucketOf(this.#id)];
-      const pass = new Pass(this.#errands, () => new Errand(this.#parts, setting, bucket), isHurried);
+      const pass = new Pass({
+        errands: this.#errands,
+        newErrand: () => new Errand(this.#parts, setting, bucket),
+        isHurried,
+        flush,
+        watchedMs: this.#watchedMs,
+      });
       await pass.run();
       this.#last = pass;
       this.#passed.resolve();
@@ -151,19 +164,37 @@ export class Sender {
       this.#errands.forgive();
       if (this.#last !== null) this.#last.problem = null;
     }
+    if (given === null || this.#flush === null || this.#flush.serial < serial) this.#flush = { serial, beganMs: this.#nowMs };
+    const { beganMs } = this.#flush;
     this.#hurryUntilMs = this.#nowMs + hurryMs;
     this.#hurried.resolve();
     this.wake();
-    const isDone = (): boolean => sums().dirtyCount + sums().goneCount === 0 || (this.#last?.oldestSerial ?? 0) > serial;
+    const isDone = (): boolean => sums().dirtyCount + sums().goneCount === 0 || this.#hasSent(serial, beganMs);
     for (const endMs = this.#nowMs + flushStepMs; !isDone() && this.#nowMs < endMs;) {
       this.#passed = Promise.withResolvers();
       await waitAtMost(node.parts.clock, endMs - this.#nowMs + 1, this.#passed.promise);
     }
     const { dirtyBytes, dirtyCount, goneCount } = sums();
-    const error = this.#errands.hasHope || this.#nowMs < this.#doneMs + 1_000 ? null : this.problem;
+    const error = this.#errands.hasHope || this.#nowMs < this.#doneMs + 1_000 ? null : (this.problem ?? this.#stall(beganMs));
+    // What programs write to an open file from now on waits for its close again.
+    if (isDone() && this.#flush?.serial === serial) this.#flush = null;
     const problem = error && { code: error.code, text: error.text, details: error.details };
     const before = { firstBytes: first.dirtyBytes, firstCount: first.dirtyCount + first.goneCount };
     return { serial, isDone: isDone(), ...before, dirtyBytes, dirtyCount: dirtyCount + goneCount, problem };
+  }
+
+  /** A file that an older pass has left out may be closed by now. */
+  #hasSent(serial: number, flushBeganMs: number): boolean {
+    const { oldestSerial = 0, withheldKeys, flush } = this.#last ?? {};
+    return oldestSerial > serial && (withheldKeys?.size === 0 || (flush?.beganMs ?? -Infinity) >= flushBeganMs);
+  }
+
+  #stall(flushBeganMs: number): CfsError | null {
+    const [key] = this.#last?.withheldKeys ?? [];
+    if (key === undefined || this.#nowMs < Math.max(flushBeganMs, this.#doneMs) + stalledMs) return null;
+    return new CfsError("BUSY", `they wait for ${shownName(key)}, which a program has emptied and still has open`, {
+      details: { next: "let that program end, and flush again" },
+    });
   }
 }
 

@@ -6,7 +6,7 @@
 import { CfsError, inParallel, pause } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { ByteRange } from "@cfs/object-store";
-import type { ObjectVersion, Upload, UploadInParts } from "../bucket.ts";
+import type { Heritage, ObjectVersion, Upload, UploadInParts } from "../bucket.ts";
 import type { Errand } from "./errand.ts";
 import { readAtOnce, readFrozen, unfrozenBytesMax, withFrozen } from "./frozen-file.ts";
 
@@ -16,7 +16,7 @@ export type Transferred =
   | "refused"
   /** The object to copy has been replaced or deleted. */
   | "sourceLost"
-  /** A program has changed the file meanwhile. */
+  /** A program has changed the file meanwhile, or has it open to write. */
   | "changed";
 
 /** Of S3. */
@@ -43,8 +43,10 @@ export class Transfer {
   readonly #errand: Errand;
   readonly #ino: InodeNumber;
   readonly #upload: Upload;
+  readonly #heritage: Heritage;
 
-  constructor(errand: Errand, ino: InodeNumber, upload: Upload) {
+  constructor(errand: Errand, ino: InodeNumber, upload: Upload, heritage: Heritage) {
+    this.#heritage = heritage;
     this.#errand = errand;
     this.#ino = ino;
     this.#upload = upload;
@@ -55,28 +57,38 @@ export class Transfer {
     return this.#errand.take({ kind: "begin", ino: this.#ino, key, token, uploadId });
   }
 
-  async upload(sizeBytes: number): Promise<Transferred> {
-    const errand = this.#errand;
+  /** `firstBytes` is null for a copy. */
+  async #described(firstBytes: Uint8Array | null): Promise<Upload> {
+    return { ...this.#upload, attributes: await this.#errand.writes.attributesFor(this.#upload, this.#heritage, firstBytes) };
+  }
+
+  async upload(sizeBytes: number, mayBeOpen: boolean): Promise<Transferred> {
+    const [errand, ino] = [this.#errand, this.#ino];
     if (sizeBytes > unfrozenBytesMax)
-      return (await withFrozen(errand, this.#ino, (...frozen) => this.#uploadFrozen(...frozen))) ?? "changed";
+      return (await withFrozen(errand, ino, mayBeOpen, (...frozen) => this.#uploadFrozen(...frozen))) ?? "changed";
+    const read = async (): Promise<Buffer | null> => errand.marked(ino) && readAtOnce(errand, ino, 0, unfrozenBytesMax + 1);
     return this.#put(sizeBytes, async () => {
-      const bytes = errand.marked(this.#ino) && (await readAtOnce(errand, this.#ino, 0, unfrozenBytesMax + 1));
-      return bytes !== null && bytes.length <= unfrozenBytesMax ? bytes : null;
+      const bytes = (await errand.parts.writers.whileWhole(errand, ino, mayBeOpen, read)) ?? null;
+      // An empty file has another place in the order.
+      return bytes !== null && bytes.length <= unfrozenBytesMax && (bytes.length > 0 || sizeBytes === 0) ? bytes : null;
     });
   }
 
-  async #put(sizeBytes: number, read: () => Promise<Uint8Array | null>): Promise<Transferred> {
-    if (!(await this.#record(""))) return "changed";
+  #put(sizeBytes: number, read: () => Promise<Uint8Array | null>): Promise<Transferred> {
     return this.#errand.parts.budget.run(sizeBytes, async () => {
       const bytes = await read();
-      return bytes === null ? "changed" : resultOf(await this.#errand.writes.put(this.#upload, bytes));
+      if (bytes === null) return "changed";
+      const upload = await this.#described(bytes);
+      return (await this.#record("")) ? resultOf(await this.#errand.writes.put(upload, bytes)) : "changed";
     });
   }
 
-  #uploadFrozen(copy: InodeNumber, sizeBytes: number): Promise<Transferred> {
+  async #uploadFrozen(copy: InodeNumber, sizeBytes: number): Promise<Transferred> {
     const errand = this.#errand;
+    if (sizeBytes === 0) return "changed";
     if (sizeBytes <= partBytesMin) return this.#put(sizeBytes, () => readFrozen(errand, copy, 0, sizeBytes));
-    return this.#inParts(rangesOf(sizeBytes, partBytesMin), undefined, (upload, number, { offsetBytes, lengthBytes }) =>
+    const described = await this.#described(await readFrozen(errand, copy, 0, 2));
+    return this.#inParts(described, rangesOf(sizeBytes, partBytesMin), undefined, (upload, number, { offsetBytes, lengthBytes }) =>
       errand.parts.budget.run(lengthBytes, async () => {
         const bytes = await readFrozen(errand, copy, offsetBytes, lengthBytes);
         return errand.writes.putPart(upload, number, bytes);
@@ -85,20 +97,20 @@ export class Transfer {
   }
 
   /** A copy in parts, because many stores ignore the conditions of a plain one. */
-  copy(source: ObjectVersion): Promise<Transferred> {
-    return this.#inParts(rangesOf(source.sizeBytes, copiedBytesMin), source, (upload, number, range) =>
+  async copy(source: ObjectVersion): Promise<Transferred> {
+    return this.#inParts(await this.#described(null), rangesOf(source.sizeBytes, copiedBytesMin), source, (upload, number, range) =>
       this.#errand.writes.copyPart(upload, number, source, range),
     );
   }
 
   async #inParts(
+    described: Upload,
     ranges: readonly ByteRange[],
     source: ObjectVersion | undefined,
     send: (upload: UploadInParts, number: number, range: ByteRange) => Promise<string | null>,
   ): Promise<Transferred> {
     const errand = this.#errand;
-    const upload = await errand.writes.begin(this.#upload, source);
-    if (upload === null) return "sourceLost";
+    const upload = await errand.writes.begin(described);
     const giveUp = (result: Transferred): Promise<Transferred> => errand.writes.abort(upload).then(() => result);
     if (!(await this.#record(upload.uploadId))) return giveUp("changed");
     const etags: string[] = [];

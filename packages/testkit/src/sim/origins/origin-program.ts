@@ -11,6 +11,7 @@ import type { Mounted } from "../mount/mount-node.ts";
 import { superuser } from "../mount/mount-user.ts";
 import { PathShell } from "../mount/path-shell.ts";
 import { SafetyViolation } from "../violation.ts";
+import { UploadOrder } from "./upload-order.ts";
 
 export interface ModelFile {
   bytes: Buffer;
@@ -78,6 +79,7 @@ export async function readTree(shell: PathShell, below = "", tree: Map<string, B
 
 export class OriginProgram {
   readonly tree: ModelTree = new Map();
+  readonly order: UploadOrder = new UploadOrder();
   callCount = 0;
   readonly #sim: Simulation;
   readonly #random: SimRandom;
@@ -200,6 +202,8 @@ export class OriginProgram {
   }
 
   async #remove(mounted: Mounted, path: string): Promise<void> {
+    this.order.touch([path]);
+    this.order.depart(path, true);
     const isDone = await this.#insist(mounted, `remove ${path}`, (shell) => shell.remove(`${top}/${path.replace(/\/$/, "")}`));
     if (isDone || !path.endsWith("/")) this.tree.delete(path);
   }
@@ -226,6 +230,13 @@ export class OriginProgram {
     yield "other";
   }
 
+  /** The file comes and goes. Yields after each step. */
+  async *comeAndGo(path: string): AsyncGenerator<void> {
+    const mounted = this.#random.pick(this.#mounts);
+    yield await this.#write(mounted, path, false, `c${this.callCount++};`);
+    yield await this.#remove(mounted, path);
+  }
+
   async #write(
     mounted: Mounted,
     path: string,
@@ -235,6 +246,9 @@ export class OriginProgram {
   ): Promise<void> {
     const file = this.tree.get(path) ?? { bytes: Buffer.alloc(0), tokens: [] };
     if (!appends) file.tokens = [];
+    const whole = appends ? Buffer.concat([file.bytes, bytes]) : bytes;
+    this.order.touch([path]);
+    this.order.arrive(path, whole, false);
     const isDone = await this.#insist(mounted, `${appends ? "append" : "write"} ${path} ${token} ${bytes.length}`, async (shell) => {
       const handle = await shell.open(`${top}/${path}`, readWrite | (appends ? 0 : truncate));
       const how = { ...plain, appends: appends && !this.#isAlone };
@@ -246,25 +260,27 @@ export class OriginProgram {
         await shell.vfs.release(handle);
       }
     });
-    if (isDone)
-      this.tree.set(
-        path,
-        Object.assign(file, { bytes: appends ? Buffer.concat([file.bytes, bytes]) : bytes, tokens: [...file.tokens, token] }),
-      );
+    if (!isDone) return;
+    this.tree.set(path, Object.assign(file, { bytes: whole, tokens: [...file.tokens, token] }));
+    this.order.wrote(path, whole);
   }
 
   async #move(mounted: Mounted, from: string, to: string): Promise<void> {
     const [moved, replaced] = [this.#below(from), this.#below(to)];
     if (moved.includes(to) || replaced.includes(from) || (from.endsWith("/") && to.startsWith(from))) return;
     const swaps = replaced.length > 1 || (replaced.length === 1 && this.#random.chance(0.3));
+    const renamed = (paths: string[], old: string, next: string): (readonly [string, ModelFile | null])[] =>
+      paths.map((path) => [next + path.slice(old.length), this.tree.get(path) ?? null]);
+    const entries = [...renamed(moved, from, to), ...renamed(swaps ? replaced : [], to, from)];
+    const isOrdered = !swaps && !from.endsWith("/");
+    this.order.touch([...moved, ...replaced]);
+    for (const path of [...moved, ...replaced]) this.order.depart(path, isOrdered);
+    for (const [path, file] of entries) if (file !== null) this.order.arrive(path, file.bytes, isOrdered);
     const isDone = await this.#insist(mounted, `${swaps ? "swap" : "move"} ${from} ${to}`, async (shell) => {
       const placeOf = (path: string): ReturnType<PathShell["place"]> => shell.place(`${top}/${path.replace(/\/$/, "")}`);
       await shell.vfs.rename(...(await placeOf(from)), ...(await placeOf(to)), swaps ? exchange : 0, superuser);
     });
     if (!isDone) return;
-    const renamed = (paths: string[], old: string, next: string): (readonly [string, ModelFile | null])[] =>
-      paths.map((path) => [next + path.slice(old.length), this.tree.get(path) ?? null]);
-    const entries = [...renamed(moved, from, to), ...renamed(swaps ? replaced : [], to, from)];
     for (const path of [...moved, ...replaced]) this.tree.delete(path);
     for (const entry of entries) this.tree.set(...entry);
   }

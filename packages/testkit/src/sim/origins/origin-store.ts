@@ -41,11 +41,15 @@ export class OriginStore {
   hasLateRequests = false;
   /** The next change of this key fails, and takes effect when the test calls `arrive`. */
   withheld: { readonly key: string; arrive?: () => unknown } | null = null;
+  /** The store denies each change of such a key. */
+  isDenied: (key: string) => boolean = () => false;
   obeysConditions = true;
   /** 0 to 1: answers that later ones overtake. */
   slowRate = 0;
   /** A request of cfs replaces or deletes this version. */
   onLoss: (key: string, version: StoredVersion) => void = () => undefined;
+  /** A request of cfs is about to give the key these bytes. With null it deletes the old ones. */
+  onChange: (key: string, bytes: Uint8Array | null, old: Buffer | undefined) => void = () => undefined;
   /** cfs has no right to change an object now. */
   isGuarded = false;
   readonly #sim: Simulation;
@@ -71,6 +75,7 @@ export class OriginStore {
     if (this.isGuarded) this.#sim.fail(new SafetyViolation("a restored cluster pauses", `it has changed ${key}`));
     if (this.obeysConditions && (old?.etag ?? "") !== oldEtag) return null;
     if (old !== undefined) this.onLoss(key, old);
+    this.onChange(key, bytes, old?.bytes);
     return this.set(key, bytes, token, suffix);
   }
 
@@ -99,16 +104,17 @@ export class OriginStore {
       return "part";
     };
     const change = <Result>({ key }: Condition, work: () => Result): Promise<Result> => {
+      if (this.isDenied(key)) return request(() => null).then(() => Promise.reject(new CfsError("ACCESS_DENIED", `${key} is denied`)));
       if (this.withheld?.key !== key || this.withheld.arrive !== undefined) return request(work);
       this.withheld.arrive = work;
       return request(() => null).then(() => Promise.reject(noAnswer()));
     };
     return {
+      attributesFor: () => request(() => ({})),
       put: (upload, bytes) => change(upload, () => this.#change(upload, bytes)),
-      begin: (upload, like) =>
+      begin: (upload) =>
         request(() => {
           const uploadId = `upload ${++this.#count}`;
-          if (like !== undefined && this.#range(like, 0, 0) === null) return null;
           this.uploads.set(uploadId, []);
           return { ...upload, uploadId };
         }),

@@ -3,9 +3,9 @@
  * program changes the bucket too.
  *
  * Promises: without that program, each read is right, no conflict arises, and after each flush the
- * bucket is the tree. With it, each synced write is in the bucket or among the conflicts, unless
- * that program has destroyed it, and cfs destroys no version that it has not shown. In the end the
- * directory shows the bucket.
+ * bucket is the tree, and no deletion or rename passes an earlier upload. With it, each synced
+ * write is in the bucket or among the conflicts, unless that program has destroyed it, and cfs
+ * destroys no version that it has not shown. In the end the directory shows the bucket.
  */
 import { CfsError } from "@cfs/core";
 import type { OpenEngine } from "@cfs/engine/testing";
@@ -153,6 +153,7 @@ class OriginsRun {
     for (let count = random.below(14); count > 0; count--) {
       const [key, bytes] = [program.newPath(random.chance(0.4)), contentOf(random, `i${count};`)];
       program.tree.set(key, key.endsWith("/") ? null : { bytes, tokens: [] });
+      program.order.arrive(key, bytes, false);
       store.set(prefix + key, key.endsWith("/") ? Buffer.alloc(0) : bytes);
     }
     for (const key of store.objects.keys()) if (!this.#isEmpty(key.slice(prefix.length)) && random.chance(0.7)) store.objects.delete(key);
@@ -172,6 +173,7 @@ class OriginsRun {
     )
       throw new SafetyViolation("calls succeed", "the origin was not added");
     Object.assign(store, { obeysConditions, slowRate: random.pick([0, 0.1, 0.3]), faultRate: random.pick([0, 0.03, 0.15]) });
+    if (this.#isAlone) store.onChange = (...change) => this.#checkOrder(program, ...change);
     const endUs = cluster.sim.nowUs + troubleUs;
     await cluster.finish(
       "the program waits",
@@ -179,7 +181,7 @@ class OriginsRun {
     );
     store.faultRate = 0;
     await cluster.finish("open files wait", program.closeAll());
-    if (store.hasLateRequests) await this.#deliverLate(program);
+    if (store.hasLateRequests) await this.#deliverLate(program).then(() => this.#deliverAfterDeletion(program));
     await this.#checkEnd(program, random.pick(mounts));
   }
 
@@ -195,6 +197,26 @@ class OriginsRun {
     await this.#insist("originEvict");
     store.withheld?.arrive?.();
     await cluster.sim.run(cluster.sim.nowUs + 30e6);
+  }
+
+  /** The first upload of a file arrives when the file has been sent again, and deleted. */
+  async #deliverAfterDeletion(program: OriginProgram): Promise<void> {
+    const [{ cluster, store }, key] = [this, `${prefix}deleted`];
+    store.withheld = { key };
+    for (const steps = program.comeAndGo("deleted"); !(await cluster.finish("the program waits", steps.next())).done;)
+      await this.#insist("originFlush");
+    store.withheld.arrive?.();
+    await this.#insist("originRefresh");
+    await cluster.sim.run(cluster.sim.nowUs + 20e6);
+    if (store.objects.has(key)) throw new SafetyViolation("deleted objects stay away", `a late request has made ${key} again`);
+  }
+
+  #checkOrder({ order }: OriginProgram, key: string, bytes: Uint8Array | null, old: Buffer | undefined): void {
+    try {
+      this.checkCount += order.check(key.slice(prefix.length), bytes, old, (path) => this.store.objects.get(prefix + path)?.bytes);
+    } catch (violation) {
+      this.cluster.sim.fail(violation);
+    }
   }
 
   /** A file, or a directory without entries. */
