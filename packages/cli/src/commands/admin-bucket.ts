@@ -102,7 +102,12 @@ function setCommand(ui: Ui): Command {
     ],
   })
     .addOption(new Option("--versioning <state>", "off keeps the versions that exist").choices(["on", "off"]))
-    .addOption(new Option("--access <who>", "public: everybody may read objects, without a key").choices(["private", "public"]))
+    .addOption(
+      new Option(
+        "--access <who>",
+        "public: everybody may read objects, without a key; private: nobody may, whatever their ACLs are",
+      ).choices(["private", "public"]),
+    )
     .option("--expire-days <count>", "delete objects of this age; 0 for never", flag(parseExpiryDays))
     .option("--expire-versions-days <count>", "delete versions so long after they were replaced; 0 for never", flag(parseExpiryDays))
     .action(async (name: string, { server, tenant = "", root = "", versioning, access, expireDays, expireVersionsDays }: SetFlags) => {

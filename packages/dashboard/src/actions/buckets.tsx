@@ -71,7 +71,7 @@ function effectOf({ hasVersioning, isPublic, expireDays, expireVersionsDays }: W
     either(
       isPublic,
       "Everybody who reaches a gateway can read its objects without a key, except those with aws:kms or SSE-C.",
-      "A read needs a key.",
+      "A read needs a key, also for objects with a public ACL.",
     ),
     expiry("objects", expireDays, "written"),
     expiry("old versions", expireVersionsDays, "replaced"),
@@ -82,12 +82,13 @@ function effectOf({ hasVersioning, isPublic, expireDays, expireVersionsDays }: W
 function SettingsForm({ place, old }: { readonly place: Place; readonly old: BucketSettings }): JSX.Element {
   const [hasVersioning, setVersioning] = useState(old.versioning === "Enabled");
   const [isPublic, setPublic] = useState(old.access === "public");
+  const [keepsAcls, setKeepsAcls] = useState(true);
   const objects = useTyped(String(old.expireDays || ""), parseExpiryDays, 0);
   const versions = useTyped(String(old.expireVersionsDays || ""), parseExpiryDays, 0);
   // Only what the person has changed, so that the change of somebody else stays.
   const wishes: Wishes = {
     ...(hasVersioning !== (old.versioning === "Enabled") && { hasVersioning }),
-    ...(isPublic !== (old.access === "public") && { isPublic }),
+    ...((isPublic !== (old.access === "public") || !keepsAcls) && { isPublic }),
     ...(objects.value !== undefined && objects.value !== old.expireDays && { expireDays: objects.value }),
     ...(versions.value !== undefined && versions.value !== old.expireVersionsDays && { expireVersionsDays: versions.value }),
   };
@@ -117,6 +118,9 @@ function SettingsForm({ place, old }: { readonly place: Place; readonly old: Buc
         <small>An S3 client has set who has access. Change that there.</small>
       ) : (
         <Check label="Everybody may read" value={isPublic} onInput={setPublic} />
+      )}
+      {old.access === "per-object" && !isPublic && (
+        <Check label="Objects with a public ACL stay public" value={keepsAcls} onInput={setKeepsAcls} />
       )}
       {old.hasCustomRules ? (
         <small>An S3 client has set lifecycle rules. Change them there.</small>

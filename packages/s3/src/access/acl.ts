@@ -8,7 +8,7 @@ import { ownerOf } from "../listing/list-query.ts";
 import { Setting } from "../rules/setting.ts";
 import type { Stored } from "../rules/setting.ts";
 import type { Bucket } from "../store/store.ts";
-import { readStored, writeStored } from "../store/xattrs.ts";
+import { readSetting, readStored, writeSetting, writeStored } from "../store/xattrs.ts";
 import type { XmlNode } from "../xml/xml-reader.ts";
 import type { XmlContent } from "../xml/xml-writer.ts";
 
@@ -45,13 +45,26 @@ export function bucketAclAllows(acl: Acl, action: string, isSigned: boolean): bo
   return listing.includes(action) ? letsRead(acl, isSigned) : acl === "public-read-write" && writing.includes(action);
 }
 
-export async function readObjectAcl({ vfs }: Bucket, ino: InodeNumber): Promise<Stored<Acl> | null> {
-  return aclSetting.decode(await readStored(vfs, ino, aclSetting.name));
+/**
+ * A new bucket has this attribute until a client gives an object a public ACL. Meanwhile no ACL of
+ * an object counts, also not of a file that a mount has moved in. So the bucket is known to be
+ * private without a look at each object.
+ */
+export const withoutObjectAcls: string = "no-object-acls";
+
+export async function mayHaveObjectAcls(bucket: Bucket): Promise<boolean> {
+  return (await readSetting(bucket, withoutObjectAcls)) === null;
 }
 
-/** It checks no permission, and does not wait for the server. */
-export function writeObjectAcl({ vfs, caller }: Bucket, ino: InodeNumber, acl: Acl): Promise<void> {
-  return writeStored(vfs, ino, aclSetting.name, acl === "private" ? null : aclSetting.encode(acl, caller));
+export async function readObjectAcl(bucket: Bucket, ino: InodeNumber): Promise<Stored<Acl> | null> {
+  return (await mayHaveObjectAcls(bucket)) ? aclSetting.decode(await readStored(bucket.vfs, ino, aclSetting.name)) : null;
+}
+
+/** It checks no permission, and does not wait until the server has the ACL. */
+export async function writeObjectAcl(bucket: Bucket, ino: InodeNumber, acl: Acl): Promise<void> {
+  const { vfs, caller } = bucket;
+  if (acl !== "private" && !(await mayHaveObjectAcls(bucket))) await writeSetting(bucket, withoutObjectAcls, null);
+  await writeStored(vfs, ino, aclSetting.name, acl === "private" ? null : aclSetting.encode(acl, caller));
 }
 
 export function xmlOfAcl(acl: Acl, uid: number): XmlContent {

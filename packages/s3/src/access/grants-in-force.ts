@@ -10,10 +10,13 @@ import { isPublic } from "./policy.ts";
 import type { Policy } from "./policy.ts";
 import { isBlocking, mustNotBlock } from "./public-access.ts";
 
+export async function doAclsCount(bucket: Bucket): Promise<boolean> {
+  return !(await hasAclsOff(bucket)) && !(await isBlocking(bucket, "IgnorePublicAcls"));
+}
+
 /** Null if the ACL does not count. It stays stored, and counts again when the setting goes. */
 export async function aclInForce(bucket: Bucket, acl: Stored<Acl> | null): Promise<Stored<Acl> | null> {
-  if (acl === null || (await hasAclsOff(bucket)) || (await isBlocking(bucket, "IgnorePublicAcls"))) return null;
-  return acl;
+  return acl !== null && (await doAclsCount(bucket)) ? acl : null;
 }
 
 /** As at AWS, one public statement voids every Allow of its policy. A Deny always holds. */

@@ -8,7 +8,7 @@ import { ownBucket, settingTextOf } from "../rules/setting-operations.ts";
 import { Setting } from "../rules/setting.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { parseXmlBytes } from "../xml/xml-reader.ts";
-import { xmlResponse } from "../xml/xml-writer.ts";
+import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
 
 const root = "PublicAccessBlockConfiguration";
 const switches = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"] as const;
@@ -61,4 +61,10 @@ export function publicAccessOperations(store: Store): Operation[] {
     { name: "PutPublicAccessBlock", handle: put },
     { name: "DeletePublicAccessBlock", handle: remove },
   ];
+}
+
+/** The document that turns one more switch on, for PutPublicAccessBlock. */
+export async function blockWith(bucket: Bucket, added: Switch): Promise<string> {
+  const states = switches.map(async (name) => [name, name === added || (await isBlocking(bucket, name))] as const);
+  return xmlDocument(root, Object.fromEntries(await Promise.all(states)));
 }

@@ -42,6 +42,29 @@ test("what an S3 client has set is kept and obeyed", async () => {
   await expect(change(bed, { verb: "delete" })).rejects.toMatchObject({ code: "ACCESS_DENIED" });
 });
 
+test("a bucket that is made private serves no object by its ACL, and is called private only then", async () => {
+  await using bed = await FeatureBed.start();
+  const state = async (): Promise<unknown> => [
+    (await mainSettings(await bed.bucket())).access,
+    (await fetch(`${bed.gateway.endpoint}/${Bucket}/open`)).status,
+  ];
+  const putPublic = (): Promise<unknown> => bed.s3.putObject({ Bucket, Key: "open", Body: "text", ACL: "public-read" });
+  expect(await state()).toEqual(["private", 403]);
+  await putPublic();
+  expect(await state()).toEqual(["per-object", 200]);
+  await change(bed, { isPublic: true });
+  await bed.s3.putPublicAccessBlock({ Bucket, PublicAccessBlockConfiguration: { BlockPublicPolicy: true } });
+  await change(bed, { isPublic: false });
+  expect(await state()).toEqual(["private", 403]);
+  await putPublic();
+  expect(await state()).toEqual(["private", 403]);
+  await expect(change(bed, { isPublic: true })).rejects.toThrow("BlockPublicPolicy");
+});
+
+test("a bucket of an earlier release may have public objects", async () => {
+  expect(await storedSettings(Bucket, [], async () => null)).toMatchObject({ access: "per-object" });
+});
+
 test("a damaged setting is unknown, and not private", async () => {
   for (const text of ["", "\x01{", "\x011", '\x01{"text":"[]","by":{"uid":0,"gid":0,"groups":[]}}'])
     expect(await storedSettings(Bucket, ["trusted.cfs.s3.policy"], async () => text)).toBeNull();

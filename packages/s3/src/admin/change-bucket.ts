@@ -7,6 +7,7 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { CachedVfs } from "@cfs/vfs";
+import { blockWith } from "../access/public-access.ts";
 import type { S3Caller } from "../auth/caller.ts";
 import { BucketRoots } from "../gateway/bucket-roots.ts";
 import type { OperationName } from "../http/routes.ts";
@@ -15,11 +16,12 @@ import type { S3Service, ServiceParts } from "../operations.ts";
 import { lifecycleSetting } from "../rules/lifecycle.ts";
 import { noSuchBucket } from "../store/directories.ts";
 import { Store } from "../store/store.ts";
+import type { Bucket } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
 import { xmlDocument } from "../xml/xml-writer.ts";
 import { asCfsError, callerAs, runDirectly, textBody } from "./direct-request.ts";
 import { expiryRules, mainSettings, publicPolicy } from "./main-settings.ts";
-import type { Expiry, MainSettings } from "./main-settings.ts";
+import type { Expiry } from "./main-settings.ts";
 
 export interface ChangeParts extends Pick<ServiceParts, "clock" | "random" | "logger"> {
   readonly vfs: CachedVfs;
@@ -50,14 +52,17 @@ function custom(name: string, what: string): CfsError {
 }
 
 /** The steps that give access or delete come last, so that an earlier refusal prevents them. */
-function stepsOf(name: string, old: MainSettings, wishes: Wishes): Step[] {
+async function stepsOf(bucket: Bucket, wishes: Wishes): Promise<Step[]> {
+  const [{ name }, old] = [bucket, await mainSettings(bucket)];
   const { hasVersioning, isPublic, expireDays = old.expireDays, expireVersionsDays = old.expireVersionsDays } = wishes;
   const steps: Step[] = [];
   if (hasVersioning !== undefined && hasVersioning !== (old.versioning === "Enabled"))
     steps.push(["PutBucketVersioning", xmlDocument("VersioningConfiguration", { Status: hasVersioning ? "Enabled" : "Suspended" })]);
   if (isPublic !== undefined) {
     if (old.access === "custom") throw custom(name, "a policy, an ACL or a block of public access");
-    steps.push(isPublic ? ["PutBucketPolicy", publicPolicy(name)] : ["DeleteBucketPolicy"]);
+    if (isPublic) steps.push(["PutBucketPolicy", publicPolicy(name)]);
+    // Single objects can have a public ACL, or get one from a client that always sends it.
+    else steps.push(["PutPublicAccessBlock", await blockWith(bucket, "IgnorePublicAcls")], ["DeleteBucketPolicy"]);
   }
   if (wishes.expireDays === undefined && wishes.expireVersionsDays === undefined) return steps;
   if (old.hasCustomRules) throw custom(name, "lifecycle rules");
@@ -80,7 +85,7 @@ async function carryOut(service: S3Service, { vfs, top, tenant }: ChangeParts, c
       { "x-amz-bucket-object-lock-enabled": String(change.hasObjectLock) },
     ]);
   const bucket = await new Store().bucket(callerOf(superuser), name);
-  const steps: Step[] = change.verb === "delete" ? [["DeleteBucket"]] : stepsOf(name, await mainSettings(bucket), change);
+  const steps: Step[] = change.verb === "delete" ? [["DeleteBucket"]] : await stepsOf(bucket, change);
   for (const step of steps) await send(service, callerOf(bucket.attributes), name, step);
 }
 

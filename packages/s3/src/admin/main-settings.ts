@@ -3,9 +3,9 @@
  *
  * Invariant: any other document counts as custom, so a form never replaces what it cannot show.
  */
-import { aclSetting } from "../access/acl.ts";
+import { aclSetting, mayHaveObjectAcls } from "../access/acl.ts";
 import { policySetting } from "../access/admission.ts";
-import { aclInForce, mayGrant } from "../access/grants-in-force.ts";
+import { aclInForce, doAclsCount, mayGrant } from "../access/grants-in-force.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { lifecycleSetting } from "../rules/lifecycle.ts";
 import type { Bucket } from "../store/store.ts";
@@ -22,7 +22,8 @@ export interface Expiry {
 
 export interface MainSettings extends Expiry {
   readonly versioning: VersioningState;
-  readonly access: "private" | "public" | "custom";
+  /** "per-object": only objects with a public ACL are public, and there may be some. */
+  readonly access: "private" | "per-object" | "public" | "custom";
   readonly hasCustomRules: boolean;
   readonly hasObjectLock: boolean;
 }
@@ -50,7 +51,7 @@ export function expiryRules({ expireDays, expireVersionsDays }: Expiry): string 
 async function accessOf(bucket: Bucket): Promise<MainSettings["access"]> {
   if ((await aclInForce(bucket, await aclSetting.read(bucket))) !== null) return "custom";
   const policy = await policySetting.read(bucket);
-  if (policy === null) return "private";
+  if (policy === null) return (await mayHaveObjectAcls(bucket)) && (await doAclsCount(bucket)) ? "per-object" : "private";
   return policy.text === publicPolicy(bucket.name) && (await mayGrant(bucket, policy.value)) ? "public" : "custom";
 }
 

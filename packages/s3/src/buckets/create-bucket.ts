@@ -1,6 +1,7 @@
 /** CreateBucket: a directory that only its owner can enter, unless the root has a default ACL. */
 import type { Name } from "@cfs/core";
 import type { NewNode } from "@cfs/vfs";
+import { withoutObjectAcls } from "../access/acl.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { bucketTagsMax, tagsOfXml } from "../objects/tags.ts";
@@ -34,6 +35,7 @@ export async function createBucket({ bucket: name, body, caller }: S3Request): P
     await durably(vfs, async () => {
       const { ino } = (await vfs.makeNode(root, name as Name, newBucket, user)).attributes;
       vfs.forget(ino, 1);
+      await writeStored(vfs, ino, withoutObjectAcls, true);
       if (tags.length > 0) await writeStored(vfs, ino, "tags", tags);
     });
   } catch (reason) {
