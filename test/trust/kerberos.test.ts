@@ -154,6 +154,8 @@ describe.skipIf(whyNot !== null)("a cluster with a keytab", () => {
     await mkdir(join(site.base, "all/team"));
     await site.cfs("umount", join(site.base, "all"));
     await admin("tenant", "create", "team", "--path", "/team");
+    for (const flags of [[], ["--tenant", "team"]])
+      await expect(admin("principal", "allow", "bob@CFS.TEST", ...flags)).rejects.toThrow("--grant ids:");
     await admin("principal", "allow", "bob@CFS.TEST", "--tenant", "team", "--grant", "root");
     const [{ KRB5CCNAME }, mount, log] = [await kdc.login("bob"), site.directory("mount"), join(site.base, "mount.log")];
     const flags = ["--kerberos", "--kerberos-host", "files", "--server", `127.0.0.1:${server.port}`, "--log", log];

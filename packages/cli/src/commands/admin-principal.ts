@@ -1,6 +1,6 @@
 /** `cfs admin principal allow|deny|remove|list`: who may mount with a ticket of Kerberos. */
 import type { PrincipalSetRequest } from "@cfs/api";
-import { shownText } from "@cfs/core";
+import { isTenantGrant, shownText } from "@cfs/core";
 import { limitedRoleOf } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, withAdmin } from "../admin/admin-client.ts";
@@ -27,7 +27,7 @@ async function runDeny(pattern: string, { server }: ServerFlags, ui: Ui): Promis
 }
 
 async function runAllow(pattern: string, flags: GrantFlags, ui: Ui): Promise<void> {
-  const [{ server, grant = [] }, grants] = [flags, await grantsOf(flags, ui)];
+  const [{ server }, grants] = [flags, await grantsOf(flags, ui)];
   const rule: PrincipalSetRequest = { pattern, grants, isDenied: false };
   await withAdmin(server, ui, (admin) => admin.principalSet(rule));
   const role = limitedRoleOf(grants);
@@ -35,7 +35,6 @@ async function runAllow(pattern: string, flags: GrantFlags, ui: Ui): Promise<voi
     role === null ? "may mount: cfs mount --kerberos --server HOST DIR" : `has the role ${role}: cfs enrol --kerberos --server HOST`;
   ui.result(rule, () => ui.print(`${shownText(pattern)} ${right}`));
   if (hasSmallRealm(pattern)) ui.note(smallRealmNote);
-  if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
 }
 
 async function runRemove(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
@@ -47,11 +46,14 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const { rules } = await withAdmin(server, ui, (admin) => admin.principalList());
   const tenants = await tenantsBehind(rules, { server }, ui);
   ui.result({ rules }, () => {
-    if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM");
+    if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM --grant ids:UID-UID");
     ui.table(
       ["principal", "access", "grants", right("machines")],
       rules.map((rule) => ruleCells(rule, tenants)),
     );
+    // 0.5.0 stored such rules, and their mounts must outlast an upgrade.
+    for (const { pattern } of rules.filter(({ isDenied, grants }) => !isDenied && grants.every(isTenantGrant)))
+      ui.note(`${shownText(pattern)} can act as any user but root; allow it again with --grant ids:FIRST-LAST`);
   });
 }
 
@@ -87,7 +89,7 @@ export function adminPrincipalCommand(ui: Ui): Command {
   return newCommand({
     name: "principal",
     description: "say who may mount with a Kerberos ticket",
-    examples: [["cfs admin principal allow alice@EXAMPLE.COM", "then she can use: cfs mount --kerberos"]],
+    examples: [["cfs admin principal allow alice@EXAMPLE.COM --grant ids:1000-1000", "then she can use: cfs mount --kerberos"]],
   })
     .addCommand(allow.action((pattern: string, flags: GrantFlags) => runAllow(pattern, flags, ui)))
     .addCommand(deny.action((pattern: string, flags: ServerFlags) => runDeny(pattern, flags, ui)))

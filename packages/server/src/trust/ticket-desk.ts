@@ -4,7 +4,7 @@
  * Invariant: a certificate ends no later than its ticket, and only another ticket renews it.
  */
 import type { EnrolByTicketRequest, PrincipalRuleInfo } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { allButRoot, CfsError, isTenantGrant } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { principalRulesMax, ruleFor } from "@cfs/namespace";
 import type { PrincipalChange, PrincipalRule } from "@cfs/namespace";
@@ -50,7 +50,7 @@ export class TicketDesk {
     const { principal, answer, context } = ticket;
     const rule = principal.length > nameCharsMax ? null : ruleFor(cluster.book.principals, principal);
     if (rule === null || rule.isDenied) {
-      const details = { next: "an administrator can let it in: cfs admin principal allow PRINCIPAL" };
+      const details = { next: "an administrator can let it in: cfs admin principal allow PRINCIPAL --grant ids:UID-UID" };
       throw new CfsError("NOT_PERMITTED", this.#refuse("principal", peer, principal.slice(0, nameCharsMax)), { details });
     }
     return { ...(await this.#enrol(request, ticket, rule)), principal, answer, signature: await context.sign([binding]) };
@@ -84,6 +84,10 @@ export class TicketDesk {
   async setRule(given: PrincipalRule): Promise<void> {
     const problem = principalProblem(given.pattern);
     if (problem !== null) throw new CfsError("INVALID", problem);
+    if (!given.isDenied && given.grants.every(isTenantGrant)) {
+      const next = `name its user and group, as in --grant ids:1000-1000; for all but root: --grant ids:${allButRoot.first}-${allButRoot.last}`;
+      throw new CfsError("INVALID", `without a grant, ${given.pattern} could act as any user but root`, { details: { next } });
+    }
     const rule = checkedRule(this.#parts.cluster, given);
     await this.#change({ kind: "setPrincipal", rule }, "no such tenant; see: cfs admin tenant list");
   }
