@@ -33,7 +33,7 @@ async function breakTarget({ cluster, first, page }: Desk, mail: MailServer): Pr
     const { code, stdout } = await cluster.cfs(["admin", ...words, "--server", first.address]);
     expect([code, stdout]).toEqual([3, expect.stringMatching(/! .*ops: .* refuses the user/)]);
   }
-  expect(await (await fetch(new URL("/metrics", page.url()))).text()).toContain('cfs_notice_target_failing{target="ops"} 1');
+  expect(await (await fetch(new URL("/metrics", page.url()))).text()).toMatch(/^cfs_notice_target_failing\{target="hidden-\w+"\} 1$/m);
 }
 
 test.skipIf(whySkipped("notices") !== null)(

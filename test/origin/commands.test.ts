@@ -30,7 +30,7 @@ async function failure({ operator }: Scene, line: string): Promise<string> {
 }
 
 async function metricsOf({ operator }: Scene): Promise<Record<string, number>> {
-  const lines = (await operator.metrics(operator.node(1))).matchAll(/^cfs_origin_(\w+)\{path="\/data"(?:,kind="(\w+)")?\} (\d+)$/gm);
+  const lines = (await operator.metrics(operator.node(1))).matchAll(/^cfs_origin_(\w+)\{path="hidden-\w+"(?:,kind="(\w+)")?\} (\d+)$/gm);
   return Object.fromEntries([...lines].map(([, name = "", kind, value]) => [kind ?? name, Number(value)]));
 }
 
@@ -164,7 +164,7 @@ test.skipIf(why !== null)("the dashboard and the metrics show an origin as it is
   onTestFinished(() => void vi.unstubAllEnvs());
   for (const key of ["deep/one", "deep/two"]) bucket.put(key, 10);
   await buildDashboard();
-  await Operator.with({ nodes: 1, drives: 3 }, async (operator) => {
+  await Operator.with({ nodes: 1, drives: 3, serverFlags: ["--shards", "4", "--http-show-names"] }, async (operator) => {
     const at = (name: string) => join(operator.mount.path, name);
     await mkdir(at("old"));
     await operator.must(`admin origin add ${at("old/data")} s3://bucket --s3-endpoint ${bucket.endpoint}`);

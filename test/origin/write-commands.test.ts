@@ -33,7 +33,7 @@ async function loseAndWin(bed: OriginBed, operator: Operator): Promise<void> {
     stdout: expect.stringContaining("conflicts has 2 files") as string,
   });
   for (const name of ["changed", "new", "deleted"]) expect(await readFile(bed.at(name), "utf8")).toBe("theirs");
-  expect(await operator.metrics(operator.node(1))).toContain('cfs_origin_conflicts{path="/data"} 2');
+  expect(await operator.metrics(operator.node(1))).toMatch(/^cfs_origin_conflicts\{path="hidden-\w+"\} 2$/m);
 
   const { url } = JSON.parse(await operator.must("admin dashboard --json")) as { url: string };
   const { page } = await openTab(await openBrowser(), url);

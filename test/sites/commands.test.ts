@@ -122,7 +122,7 @@ async function conflict(one: Place, other: Place, http: string): Promise<void> {
     .toContainEqual(expect.objectContaining({ kind: "conflict", path: shownPath, winner: "theirs" }));
   await expect
     .poll(async () => (await fetch(`http://${http}/metrics`)).text(), patience)
-    .toContain('cfs_site_conflicts{path="/projects"} 1');
+    .toMatch(/^cfs_site_conflicts\{path="hidden-\w+"\} 1$/m);
   expect(await one.says("status")).toContain("/projects has 1 conflict");
   await visitDashboard(one);
   await expectFile(other, name, "earlier");

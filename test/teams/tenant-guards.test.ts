@@ -27,7 +27,7 @@ test.skipIf(why !== null)("restores spare the folders of gateways, and names sta
     cluster.nodes.push(node);
     const operator = join(base, "operator");
     await Promise.all([whole, team, teamHome, operator].map((path) => mkdir(path)));
-    await node.start(["init", "--no-index", "--http", http, "--http-hide-paths"], { ...cluster.environment, HOME: base });
+    await node.start(["init", "--no-index", "--http", http], { ...cluster.environment, HOME: base });
     await expect.poll(() => cfs("admin tenant list").then(() => true, String), patiently).toBe(true);
     for (const path of [whole, team]) stack.defer(async () => void (await cfs(`umount --lazy ${path}`).catch(String)));
     await cfs(`mount ${whole}`);

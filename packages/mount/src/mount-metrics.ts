@@ -1,11 +1,11 @@
 /** The metrics of a mount. The worker loads this file only with `--http`. */
 import { addSessionMetrics } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { systemClock } from "@cfs/core";
+import { systemClock, systemRandom } from "@cfs/core";
 import type { Address, Clock, Logger } from "@cfs/core";
 import { MeasuredDevice } from "@cfs/fuse";
 import type { Device } from "@cfs/fuse";
-import { FrontEndMetrics } from "@cfs/metrics";
+import { FrontEndMetrics, PrivateNames } from "@cfs/metrics";
 import type { WorkerHistory } from "./supervision.ts";
 
 export interface MountMetrics {
@@ -22,7 +22,7 @@ export async function serveMountMetrics(
   logger: Logger,
   history: () => WorkerHistory,
 ): Promise<MountMetrics> {
-  const frontEnd = { kind: "mount", name: mountpoint } as const;
+  const frontEnd = { kind: "mount", name: await new PrivateNames(systemRandom()).shownPath(mountpoint) } as const;
   // The worker before keeps the address while one of its threads waits for an answer of this one.
   const metrics =
     history().lastRestart === null

@@ -85,7 +85,7 @@ export interface ServerOptions
   readonly admission?: Admission | undefined;
   /** Where the dashboard, /metrics and /healthz are served; null for nowhere. */
   readonly http: Address | null;
-  readonly httpHidesPaths?: boolean | undefined;
+  readonly httpShowsNames?: boolean | undefined;
   readonly logLevel: LogLevel;
   /** Start without the drives that cannot be used. */
   readonly degraded: boolean;

@@ -7,7 +7,7 @@ import { readPageFiles } from "./dashboard/page-files.ts";
 import { SignIns } from "./dashboard/sign-ins.ts";
 import { DashboardSite } from "./dashboard/site.ts";
 import { entranceOf } from "./files/entrance.ts";
-import { withHiddenPaths } from "./http/hidden-paths.ts";
+import { withHiddenNames } from "./http/hidden-names.ts";
 import { HttpServer } from "./http/http-server.ts";
 import type { ServerOptions } from "./main.ts";
 import type { Node } from "./node.ts";
@@ -29,7 +29,7 @@ export interface HttpService {
 export async function serveHttp(
   node: Node,
   { clock, machineClock, logger, drives, trust: trustNow }: NodeParts,
-  { http, advertise, httpHidesPaths, admission }: Pick<ServerOptions, "http" | "advertise" | "httpHidesPaths" | "admission">,
+  { http, advertise, httpShowsNames, admission }: Pick<ServerOptions, "http" | "advertise" | "httpShowsNames" | "admission">,
   calls: ReturnType<Node["adminCalls"]>,
 ): Promise<HttpService> {
   const trust = trustNow();
@@ -50,7 +50,7 @@ export async function serveHttp(
     });
     const certificate = trust === null ? undefined : () => trust.cluster.secrets;
     const sources = { metrics: node.metrics, health: () => node.health };
-    return HttpServer.listen({ ...(httpHidesPaths === true ? withHiddenPaths(sources) : sources), logger, site, certificate }, address);
+    return HttpServer.listen({ ...(httpShowsNames === true ? sources : withHiddenNames(sources)), logger, site, certificate }, address);
   };
   const server = http === null ? null : await listen(http);
   const address = server?.address ?? null;

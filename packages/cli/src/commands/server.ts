@@ -165,7 +165,7 @@ export async function serverOptions(
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? (file.authoritySecret === undefined ? null : inFile(file.authoritySecret)),
     keytab: flags.keytab ?? (file.keytab === undefined ? undefined : inFile(file.keytab)),
-    httpHidesPaths: flags.httpHidePaths ?? file.httpHidePaths,
+    httpShowsNames: flags.httpShowNames ?? file.httpShowNames,
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,

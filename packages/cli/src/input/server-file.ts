@@ -27,6 +27,8 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags, HostedFlags
   readonly listen?: AddressParts | undefined;
   readonly allowUser?: readonly string[] | undefined;
   readonly http?: Address | undefined;
+  readonly httpShowNames?: boolean | undefined;
+  /** Files of 0.5.0 have it. It has no effect, because it is the default. */
   readonly httpHidePaths?: boolean | undefined;
   readonly s3?: Address | undefined;
   readonly log?: LogLevel | undefined;
@@ -58,6 +60,7 @@ const schema: z.ZodType<ServerFile> = keys({
   listen: parsed(splitAddress),
   allowUser: listOf(parsed(String)),
   http: parsed(parseServerHttp),
+  httpShowNames: parsed(parseSwitch),
   httpHidePaths: parsed(parseSwitch),
   s3: parsed(parseHostedListen),
   s3TlsCert: parsed(parsePath),

@@ -1,7 +1,7 @@
 /** The flags of each command that runs a server. */
 import { resolve } from "node:path";
 import { logLevels, parseAdvertised, parseLabel, splitAddress } from "@cfs/core";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { withDriveKeyFlags } from "./drive-key-flags.ts";
 import { withServerIndexFlags } from "./index-flags.ts";
 import { memoryOption } from "./memory-flag.ts";
@@ -57,7 +57,8 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     .option("--all-journal-copies", "no effect: a server always writes each copy of its journal")
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseServerHttp))
-    .option("--http-hide-paths", "show no paths of the file system in /metrics and /healthz")
+    .option("--http-show-names", "show paths, tenants and other names to everybody in /metrics and /healthz")
+    .addOption(new Option("--http-hide-paths", "no effect: this is the default").hideHelp())
     .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(

@@ -2,8 +2,9 @@
  * The metrics of a mounted pool. They come from memory: the status would wake sleeping disks, and
  * go through all files while programs wait.
  */
+import { systemRandom } from "@cfs/core";
 import type { Address } from "@cfs/core";
-import { addWorkMetrics, FrontEndMetrics } from "@cfs/metrics";
+import { addWorkMetrics, FrontEndMetrics, PrivateNames } from "@cfs/metrics";
 import type { Drive } from "../drives/drive.ts";
 import type { Jobs } from "../jobs/jobs.ts";
 import type { Pool } from "../pool.ts";
@@ -16,7 +17,8 @@ export async function servePoolMetrics(
   address: Address,
 ): Promise<FrontEndMetrics> {
   const { catalog, commits, drives, logger, redo } = pool;
-  const metrics = await FrontEndMetrics.listen({ kind: "pool", name: mountpoint }, address, logger);
+  const shownName = await new PrivateNames(systemRandom()).shownPath(mountpoint);
+  const metrics = await FrontEndMetrics.listen({ kind: "pool", name: shownName }, address, logger);
   const { set } = metrics;
   const byDrive = (name: string, help: string, read: (drive: Drive) => number): void =>
     set.gauge(name, help, () => drives.all.map((drive) => [{ drive: drive.record.name, role: drive.record.role }, read(drive)]));
