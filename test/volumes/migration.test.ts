@@ -57,7 +57,7 @@ test.skipIf(!hasQemu)(
 
     await using second = await RingGuest.start(two, drive(two, await one.volume("migrate", "db", "--to", "two")), ...incoming);
     expect(await one.volume("list")).toContain("vm (moving to two)");
-    expect(await metrics()).toContain('cfs_nbd_volume_role{volume="db",role="target"} 1');
+    expect(await metrics()).toMatch(/^cfs_nbd_volume_role\{volume="hidden-\w+",role="target"\} 1$/m);
     await first.beginMigration(second);
     await first.expectMigration("completed");
     await first.ask("quit");

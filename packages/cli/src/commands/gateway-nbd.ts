@@ -23,6 +23,8 @@ interface NbdFlags extends ServerFlags, DriveKeyFlags, HttpFlags, TraceOptions {
   readonly tlsNode?: string;
   readonly tlsDir?: string;
   readonly insecure?: true;
+  readonly allowUser?: readonly string[];
+  readonly httpShowNames?: true;
   readonly api?: Endpoint;
   readonly nats?: string;
   readonly hive?: string;
@@ -70,7 +72,9 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
     const security =
       tlsNode !== undefined ? await clusterTls(tlsNode, server, driveKey) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
     const { nats: natsUrl = null, http = null } = flags;
-    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, http, natsUrl, hive, signal });
+    const access = { security, allowedUsers: flags.allowUser ?? [], isInsecure: flags.insecure === true };
+    const metrics = { http, httpShowsNames: flags.httpShowNames === true };
+    const running = await startNbdGateway(stack, logger, { ...access, ...metrics, store, endpoints, api, natsUrl, hive, signal });
     ui.result(running, () => {
       ui.print(`serving the volumes in ${running.location} at ${running.uris.join(" and ")}`);
       if (running.api !== null) ui.print(`the API is at ${running.api}; try: cfs volume list --api ${running.api}`);
@@ -86,6 +90,7 @@ export function nbdGatewayCommand(ui: Ui): Command {
     description: "serve volumes as disks, until Ctrl-C",
     examples: [
       ["cfs gateway nbd", "the volumes of the cluster, at nbd://127.0.0.1/VOLUME"],
+      ["cfs gateway nbd --allow-user libvirt-qemu", "also for the virtual machines of libvirt"],
       ["cfs gateway nbd --listen /run/cfs-nbd.sock", "on a Unix socket"],
       ["cfs gateway nbd --listen 0.0.0.0 --tls-node /srv/d1", "for other machines of the cluster"],
       ["cfs gateway nbd --dir /srv/volumes", "without a cluster"],
@@ -111,11 +116,17 @@ export function nbdGatewayCommand(ui: Ui): Command {
     )
     .option("--tls-dir <directory>", "require TLS, with ca-cert.pem, server-cert.pem and server-key.pem", flag(parsePath))
     .option("--insecure", "serve other machines without TLS")
+    .option(
+      "--allow-user <user>",
+      "a user of this machine who may use all volumes and the API, beside root and the gateway's; can be repeated",
+      repeatedFlag(String),
+    )
     .option("--api <address>", `serve the HTTP API there (default with --memory: 127.0.0.1:${apiPort})`, flag(endpointParser(apiPort)))
     .addOption(new Option("--nats <url>", "serve the subjects ebs.* of this NATS server").env("CFS_NATS"))
     .option("--hive <directory>", "also serve the subjects of Hive, with a socket there for each volume", flag(parsePath))
     .option("--hive-node <name>", "the name of this machine in a Hive of several nodes", flag(parseHiveNode))
     .addOption(httpOption())
+    .option("--http-show-names", "show the names of volumes to everybody in /metrics")
     .addOption(logLevelOption())
     .action(async () => runNbdGateway(command, ui));
 }

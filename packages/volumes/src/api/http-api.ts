@@ -1,5 +1,5 @@
 /**
- * The verbs over HTTP, for programs on the machine of the gateway.
+ * The verbs over HTTP, for the users of the gateway's machine whom it admits.
  *
  *     POST /v1/VERB          a JSON object in, a JSON object out
  *     GET  /v1/volumes       as list
@@ -10,8 +10,10 @@
  */
 import { createServer } from "node:http";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
+import type { UserCheck } from "../nbd/user-check.ts";
 import type { VolumeEvent, VolumeEvents } from "../volume-events.ts";
 import { failureOf, parseRequest } from "./verbs.ts";
 import type { CallVerb, Verb } from "./verbs.ts";
@@ -69,13 +71,18 @@ async function handle(call: CallVerb, events: VolumeEvents, request: IncomingMes
 }
 
 /** The caller makes it listen, and closes it. */
-export function httpApi(call: CallVerb, events: VolumeEvents): Server {
+export function httpApi(call: CallVerb, events: VolumeEvents, checkUser: UserCheck): Server {
+  const refusals = new WeakMap<Socket, CfsError | null>();
   const server = createServer((request, response) => {
-    handle(call, events, request, response).catch((reason: unknown) => {
+    const fail = (reason: unknown): void => {
       const failure = failureOf(reason);
       send(response, statusByCode[failure.error.code] ?? 500, failure);
-    });
+    };
+    const refusal = refusals.get(request.socket);
+    if (refusal === null) handle(call, events, request, response).catch(fail);
+    else fail(refusal);
   });
+  server.on("connection", (socket: Socket) => refusals.set(socket, checkUser(socket)));
   server.maxConnections = connectionsMax;
   return server;
 }

@@ -23,7 +23,7 @@ export function attachmentSockets(nbd: NbdServer, directory: string, logger: Log
     throw new CfsError("INVALID", `the directory for sockets has more than ${directoryBytesMax} bytes`, {
       details: { next: "choose a shorter path, such as /run/cfs-hive" },
     });
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  mkdirSync(directory, { recursive: true, mode: 0o711 });
   const sockets = new Map<string, { readonly path: string; readonly listener: Server }>();
   const close = (volume: string): void => {
     sockets.get(volume)?.listener.close();

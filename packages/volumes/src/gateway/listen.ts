@@ -1,6 +1,7 @@
 /**
  * Makes a server listen on a TCP address or on a Unix socket, and says how NBD clients reach it.
  */
+import { chmodSync } from "node:fs";
 import type { Server } from "node:net";
 import { hostname } from "node:os";
 import { CfsError, formatAddress } from "@cfs/core";
@@ -17,6 +18,8 @@ export function endpointText(endpoint: Endpoint): string {
 export async function listen(server: Server, endpoint: Endpoint, logger: Logger): Promise<void> {
   try {
     await listenOn(server, endpoint);
+    // The server checks the user of each connection, and can say why it refuses one.
+    if ("path" in endpoint) chmodSync(endpoint.path, 0o666);
   } catch (cause) {
     const { errno = -22, message } = cause as NodeJS.ErrnoException;
     throw CfsError.fromErrno(-errno, `cannot listen on ${endpointText(endpoint)} (${message})`, {

@@ -3,9 +3,10 @@ import { chmodSync } from "node:fs";
 import { hostname } from "node:os";
 import { addSessionMetrics } from "@cfs/client";
 import type { ConnectedVfs, GatewayCard } from "@cfs/client";
+import { systemRandom } from "@cfs/core";
 import type { Address, CallFigures, Logger } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
-import { pollBeforeSleep } from "@cfs/native";
+import { Admission, pollBeforeSleep } from "@cfs/native";
 import { hiveSubjects } from "../api/hive-api.ts";
 import { httpApi } from "../api/http-api.ts";
 import { serveNats } from "../api/nats-api.ts";
@@ -16,6 +17,8 @@ import { Exports } from "../exports.ts";
 import type { NbdSecurity } from "../nbd/connection.ts";
 import { NbdServer } from "../nbd/nbd-server.ts";
 import { RequestMeter } from "../nbd/request-meter.ts";
+import { userCheck } from "../nbd/user-check.ts";
+import type { UserCheck } from "../nbd/user-check.ts";
 import { VolumeEvents } from "../volume-events.ts";
 import type { Volumes } from "../volumes.ts";
 import { attachmentSockets } from "./attachment-sockets.ts";
@@ -29,11 +32,17 @@ export interface NbdGatewayOptions {
   readonly store: StoreChoice;
   /** At least one. The verb `mount` names the first. */
   readonly endpoints: readonly Endpoint[];
-  /** For TCP. A Unix socket has its permissions instead. */
+  /** For TCP. Without it, and on a Unix socket, the user at the other end counts. */
   readonly security: NbdSecurity | null;
+  /** Users of this machine beside root and that of the gateway, by name or number. */
+  readonly allowedUsers: readonly string[];
+  /** Other machines get volumes without TLS. */
+  readonly isInsecure: boolean;
   readonly api: Endpoint | null;
   /** Where the gateway serves its metrics. */
   readonly http: Address | null;
+  /** The metrics have the names of volumes, and no aliases. */
+  readonly httpShowsNames: boolean;
   readonly natsUrl: string | null;
   /** The directory for its sockets, and the name of this machine in Hive. */
   readonly hive: { readonly directory: string; readonly node: string | null } | null;
@@ -64,34 +73,45 @@ class NbdCard implements GatewayCard {
   }
 }
 
-export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, calls?: CallFigures, card?: NbdCard): NbdServer {
+interface ServingParts {
+  readonly calls?: CallFigures | undefined;
+  readonly card?: NbdCard;
+  readonly checkUser?: UserCheck;
+}
+
+export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, { calls, card, checkUser }: ServingParts = {}): NbdServer {
   const meter = calls && new RequestMeter(calls, volumes.catalog.parts.clock);
   const exports = stack.adopt(new Exports(volumes, volumes.catalog.parts.backend instanceof ClusterBackend ? hostname() : ""), (opened) =>
     opened.close(),
   );
   if (card !== undefined) card.exports = exports;
-  return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports, meter }), (server) => server.close());
+  return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports, meter, checkUser }), (server) => server.close());
 }
 
 async function serveMetrics(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<FrontEndMetrics | null> {
   if (options.http === null) return null;
   const library = await import("@cfs/metrics");
-  const name = endpointText(options.endpoints[0] as Endpoint);
+  const first = options.endpoints[0] as Endpoint;
+  const name = "path" in first ? await new library.PrivateNames(systemRandom()).shownPath(first.path) : endpointText(first);
   return stack.adopt(await library.FrontEndMetrics.listen({ kind: "nbd", name }, options.http, logger), (metrics) => metrics.close());
 }
 
 /** `stack` stops the gateway. */
 export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<RunningGateway> {
   const { store, endpoints, security, api, natsUrl, hive, signal } = options;
+  const admission = await Admission.of(options.allowedUsers);
   const metrics = await serveMetrics(stack, logger, options);
   const sessions = new Set<ConnectedVfs>();
   const gateway = new NbdCard(endpoints);
   const volumes = await openPatiently(stack, logger, "server" in store ? { ...store, sessions, gateway } : store, signal);
-  const nbd = serveNbd(stack, volumes, metrics?.calls, gateway);
+  const checkUser = userCheck(admission, options.isInsecure ? "other machines" : null);
+  const nbd = serveNbd(stack, volumes, { calls: metrics?.calls, card: gateway, checkUser });
   if (metrics !== null) {
+    const names = new (await import("@cfs/metrics")).PrivateNames(systemRandom());
+    const shown = (volume: string): string => (options.httpShowsNames ? volume : names.aliasOf(volume));
     metrics.set.gauge("cfs_nbd_connections", "Open connections", () => nbd.connectionCount);
     metrics.set.gauge("cfs_nbd_volume_role", "1 for each writer, and for the source and the target of a migration", () =>
-      (gateway.exports?.writers ?? []).map((labels) => [labels, 1]),
+      (gateway.exports?.writers ?? []).map(({ volume, role }) => [{ volume: shown(volume), role }, 1]),
     );
     metrics.set.counter("cfs_nbd_hand_overs_total", "Attempts of targets to take the right to write, by result", () =>
       Object.entries<number>({ ...gateway.exports?.handOvers }).map(([result, count]) => [{ result }, count]),
@@ -102,7 +122,7 @@ export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logge
   const events = stack.adopt(await VolumeEvents.open(volumes.catalog), (opened) => opened.close());
   const serveApi = async (endpoint: Endpoint, call: CallVerb): Promise<void> => {
     await listen(
-      stack.adopt(httpApi(call, events), (server) => server.close().closeAllConnections()),
+      stack.adopt(httpApi(call, events, userCheck(admission)), (server) => server.close().closeAllConnections()),
       endpoint,
       logger,
     );

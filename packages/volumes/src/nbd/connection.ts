@@ -29,6 +29,8 @@ export interface ConnectionParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly security: NbdSecurity | null;
+  /** Without TLS: why the user at the other end may not use volumes, or null. */
+  readonly userRefusal: CfsError | null;
 }
 
 /** NBD makes TLS 1.2 mandatory, and nbd-client offers nothing else. */
@@ -61,12 +63,15 @@ export class Connection {
 
   /** Never rejects. */
   async run(): Promise<void> {
-    const { exports, buffers, meter, security, logger } = this.#parts;
+    const { exports, buffers, meter, security, userRefusal, logger } = this.#parts;
     const startTls = security === null ? null : () => this.#startTls(security);
     const onRefused = (reason: CfsError): void => this.#warn("a client was refused", reason);
     this.#closeAfter(negotiationMs);
     try {
-      const agreement = await new Negotiation({ exports, open: (name) => this.#open(name), startTls, onRefused }, this.#socket).run();
+      const agreement = await new Negotiation(
+        { exports, open: (name) => this.#open(name), startTls, userRefusal, onRefused },
+        this.#socket,
+      ).run();
       this.#cancelDeadline();
       logger.info("a client has connected", { client: this.#client, export: this.#exportName });
       this.#transmission = new Transmission({ buffers, meter, onError: (reason) => this.#warn("a request failed", reason) }, agreement);

@@ -5,8 +5,13 @@ import { CfsError } from "@cfs/core";
 import { Buffers } from "./buffers.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionParts, NbdSecurity } from "./connection.ts";
+import { userCheck } from "./user-check.ts";
+import type { UserCheck } from "./user-check.ts";
 
-export type NbdServerParts = Pick<ConnectionParts, "exports" | "clock" | "logger" | "meter">;
+export interface NbdServerParts extends Pick<ConnectionParts, "exports" | "clock" | "logger" | "meter"> {
+  /** For the listeners without TLS. Default: only root and the user of this process. */
+  readonly checkUser?: UserCheck | undefined;
+}
 
 const connectionsMax = 1024;
 /** The kernel finds out that the machine of a client has died, so its volume becomes free. */
@@ -42,9 +47,11 @@ export class NbdServer {
   /** The caller makes it listen. With `security`, its clients must use TLS. */
   newListener(security: NbdSecurity | null, onlyExport?: string): Server {
     const exports = onlyExport === undefined ? this.#parts.exports : only(this.#parts.exports, onlyExport);
+    const { checkUser = userCheck() } = this.#parts;
     const listener = createServer({ noDelay: true, allowHalfOpen: true, ...keepAlive }, (socket) => {
       if (this.#connections.size >= connectionsMax) return void socket.destroy();
-      const connection = new Connection({ ...this.#parts, exports, buffers: this.#buffers, security }, socket);
+      const userRefusal = security === null ? checkUser(socket) : null;
+      const connection = new Connection({ ...this.#parts, exports, buffers: this.#buffers, security, userRefusal }, socket);
       this.#connections.set(
         connection,
         connection.run().finally(() => this.#connections.delete(connection)),

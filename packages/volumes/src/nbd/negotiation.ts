@@ -1,8 +1,7 @@
 /**
  * The fixed newstyle negotiation: the client asks for TLS, for features and at last for an export.
  *
- * Invariant: where TLS is required, a client learns nothing about the volumes before its
- * certificate was accepted.
+ * Invariant: a client learns nothing about the volumes before its certificate or user was accepted.
  */
 import type { Socket } from "node:net";
 import { CfsError } from "@cfs/core";
@@ -17,6 +16,8 @@ export interface NegotiationParts {
   readonly open: (exportName: string) => Promise<OpenExport>;
   /** Null where the gateway offers no TLS. `refusal` says why the client may not use volumes. */
   readonly startTls: (() => Promise<{ socket: Socket; refusal: CfsError | null }>) | null;
+  /** Without TLS: why the client may not use volumes, or null. */
+  readonly userRefusal: CfsError | null;
   readonly onRefused: (reason: CfsError) => void;
 }
 
@@ -71,7 +72,7 @@ export class Negotiation {
   constructor(parts: NegotiationParts, socket: Socket) {
     this.#parts = parts;
     this.#socket = socket;
-    this.#refusal = parts.startTls === null ? null : new CfsError("ACCESS_DENIED", "this gateway requires TLS; use nbds://");
+    this.#refusal = parts.startTls === null ? parts.userRefusal : new CfsError("ACCESS_DENIED", "this gateway requires TLS; use nbds://");
   }
 
   async run(): Promise<Agreement> {
@@ -125,7 +126,8 @@ export class Negotiation {
     if (code === "INTERRUPTED") throw reason;
     if (this.#option === option.go || reason === this.#refusal) this.#parts.onRefused(reason);
     const type = code === "RANGE" ? answer.invalid : code === "NOT_FOUND" || code === "INVALID" ? answer.unknown : answer.policy;
-    await this.#answer(reason === this.#refusal && !this.#isSecured ? answer.tlsRequired : type, messageOf(reason));
+    const needsTls = reason === this.#refusal && this.#parts.startTls !== null && !this.#isSecured;
+    await this.#answer(needsTls ? answer.tlsRequired : type, messageOf(reason));
   }
 
   async #startTls(): Promise<void> {
