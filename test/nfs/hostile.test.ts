@@ -29,7 +29,6 @@ async function start(): Promise<void> {
     { name: "sealed", directory: "files", "read-only": true, squash: "none" },
     { name: "memory", metadata: "ram" },
     { name: "guests", metadata: "ram", allow: ["127.0.1.0/24"], squash: "all", "anonymous-uid": 7, "anonymous-gid": 8 },
-    { name: "strict", metadata: "ram", "privileged-ports": true },
   ];
   gateway = await site.gateway({ metrics: metricsPort, "max-connections": 10_050, stores: { ram: { type: "memory" } }, shares });
   client = await RawClient.connect(gateway);
@@ -127,7 +126,6 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
     using stranger = await RawClient.connect(gateway, 0, "127.0.2.2");
     const top = await client.mount("memory");
     await expect(guest.mount("memory")).rejects.toThrow("ACCES");
-    await expect(client.mount("strict")).rejects.toThrow("ACCES");
     await expect(openSession(stranger.rpc)).rejects.toThrow("ACCES");
     expect(await guest.status("GETATTR", top)).toBe("ACCES");
     expect(await guest.stat(await guest.create(await guest.mount("guests"), "file"))).toMatchObject({ uid: 7, gid: 8 });

@@ -40,7 +40,8 @@ async function start(): Promise<void> {
     principals: { "mapped@CFS.TEST": "1234:5678" },
     metrics: metricsPort,
     stores: { ram: { type: "memory" } },
-    shares: all.map((sec) => ({ name: `/${sec}`, metadata: "ram", squash: "none", sec })),
+    // With a keytab, krb5 is the default.
+    shares: all.map((sec) => ({ name: `/${sec}`, metadata: "ram", squash: "none", ...(sec !== "krb5" && { sec }) })),
   };
   gateway = await site.gateway(
     config,

@@ -42,7 +42,12 @@ async function start(): Promise<void> {
     metrics: (metricsPort = await freePort()),
     stores: { disk: { type: "disk", path: "store" }, cluster: { type: "cluster", server: `127.0.0.1:${(await site.server()).port}` } },
     shares: [
-      ...shares.map((name) => ({ name, squash: "none", ...(name === "directory" ? { directory: "files" } : { metadata: name }) })),
+      ...shares.map((name) => ({
+        name,
+        squash: "none",
+        sec: "sys",
+        ...(name === "directory" ? { directory: "files" } : { metadata: name }),
+      })),
       { name: "sealed", metadata: "cluster", squash: "none", "read-only": true },
     ],
   });

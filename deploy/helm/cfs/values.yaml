@@ -68,6 +68,7 @@ nfs:
   # The directory to share. It must exist.
   path: /
   # The networks that may mount, as the pod sees their addresses. NFS has no passwords.
+  # Clients must call from a port below 1024, unless extraArgs has --no-privileged-ports.
   allow: []
   squash: root
   serviceType: ClusterIP

@@ -1,6 +1,7 @@
 /** An NFS server for a list of shares. It joins the programs, and serves them all on one port. */
 import { CfsError, Periodic, sparingLogger } from "@cfs/core";
 import type { CallFigures, Clock, Logger, PeriodicWork, Random } from "@cfs/core";
+import type { Admission } from "@cfs/native";
 import { CallCounts } from "./call-counts.ts";
 import type { CallCount } from "./call-counts.ts";
 import { GssAcceptor } from "./kerberos/gss-acceptor.ts";
@@ -15,6 +16,7 @@ import { nlmProgram } from "./locks/nlm-program.ts";
 import { nlmClientOf, StatusMonitor } from "./locks/status-monitor.ts";
 import { Dispatcher } from "./rpc/dispatcher.ts";
 import type { Program } from "./rpc/dispatcher.ts";
+import { LocalCallers } from "./rpc/local-callers.ts";
 import { portmapPrograms, setRegistered } from "./rpc/portmap.ts";
 import type { RecordMemory } from "./rpc/record-format.ts";
 import { portmapPort } from "./rpc/rpc-client.ts";
@@ -30,6 +32,7 @@ import { PseudoDirectory } from "./v4/pseudo-directory.ts";
 
 export interface NfsServerParts {
   readonly shares: readonly Share[];
+  readonly admission: Admission;
   readonly records: LockRecords;
   readonly held?: HeldUntil | null;
   readonly layouts?: Layouts | null;
@@ -98,7 +101,7 @@ export class NfsServer {
     const shares = new ShareTable(parts.shares, logger, options.kerberos !== undefined);
     const locks = new LockRegistry(new Grace(records, options.leaseSeconds), logger, options.lockHoldersMax, parts.held);
     const waiters = new LockWaiters(locks, logger);
-    const monitor = new StatusMonitor(locks, logger, records.startCount);
+    const monitor = new StatusMonitor(locks, shares, logger, records.startCount);
     const clients = new ClientTable({ locks, random, logger }, options.leaseSeconds);
     const root = new PseudoDirectory("/", parts.shares, clock.wallTime());
     locks.onReleased = (file) => waiters.retry(file);
@@ -128,7 +131,10 @@ export class NfsServer {
       logger,
     });
     const isKnown = (address: string): boolean => parts.shares.some((share) => share.allowsAddress(address));
-    this.#rpc = new RpcServer({ dispatcher, pool, clock, logger, isKnown }, options.connectionsMax);
+    this.#rpc = new RpcServer(
+      { dispatcher, callers: new LocalCallers(parts.admission, clock), pool, clock, logger, isKnown },
+      options.connectionsMax,
+    );
     const failure = "the upkeep of locks failed";
     const warnOfLocks = (reason: unknown): void => logger.warn(failure, { reason: CfsError.from(reason).message });
     const every = (intervalMs: number, work: PeriodicWork): Periodic => new Periodic({ clock, logger }, { intervalMs, failure }, work);

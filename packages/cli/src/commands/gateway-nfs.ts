@@ -26,7 +26,7 @@ import { newCommand } from "./command.ts";
 
 const actions = (): Promise<typeof Actions> => import("../nfs/actions.ts");
 const serverFlags = ["server", "token", "path"];
-const shareFlags = ["name", "ro", "allow", "squash", "durability", "sec"];
+const shareFlags = ["name", "ro", "allow", "squash", "durability", "sec", "privilegedPorts"];
 
 const exampleFile = `
 A configuration file:
@@ -89,11 +89,11 @@ export function nfsCommand(ui: Ui): Command {
     .addOption(logLevelOption());
   addPeersFlags(withCacheFlags(command));
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
-  return withTraceFlags(withKerberosFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
+  return withTraceFlags(withProofFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
     const { config, contentPath: directory = given } = flags;
     if (given !== undefined && flags.contentPath !== undefined) throw new UsageError("name a directory or --content-path, not both");
     const excluded = config !== undefined ? [...serverFlags, ...shareFlags] : directory !== undefined ? serverFlags : [];
-    const wrong = excluded.find((name) => command.getOptionValueSource(name) === "cli");
+    const wrong = excluded.find((name) => command.getOptionValueSource(name) === "cli")?.replace("privilegedPorts", "no-privileged-ports");
     if (config !== undefined && (wrong ?? directory) !== undefined)
       throw new UsageError(
         `with --config, ${wrong === undefined ? "the directory" : `--${wrong}`} belongs into the file`,
@@ -113,10 +113,16 @@ export function nfsCommand(ui: Ui): Command {
   });
 }
 
-function withKerberosFlags(command: Command): Command {
+function withProofFlags(command: Command): Command {
   return command
-    .option("--keytab <file>", "offer Kerberos, with the key of nfs/HOST in this file", flag(parsePath))
-    .option("--sec <flavour>", "the weakest that clients may use: sys (default), krb5, krb5i or krb5p", flag(parseFlavor))
+    .option(
+      "--allow-user <user>",
+      "a user of this machine who may connect beside root and the gateway's; can be repeated",
+      repeatedFlag(String),
+    )
+    .option("--no-privileged-ports", "let each user of an allowed machine claim any user id, and not only its root")
+    .option("--keytab <file>", "demand Kerberos, with the key of nfs/HOST in this file", flag(parsePath))
+    .option("--sec <flavour>", "the weakest that clients may use: sys, krb5 (default with --keytab), krb5i or krb5p", flag(parseFlavor))
     .option("--principal <mapping>", "PRINCIPAL=USER or PRINCIPAL=UID:GID; can be repeated", repeatedFlag(parsePrincipalUser));
 }
 

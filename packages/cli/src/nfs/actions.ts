@@ -28,6 +28,7 @@ export interface NfsFlags extends Overrides {
   readonly contentPath?: string;
   readonly ro?: true;
   readonly allow?: readonly string[];
+  readonly privilegedPorts?: boolean;
   readonly squash?: ShareConfig["squash"];
   readonly durability?: ShareConfig["durability"];
   readonly sec?: ShareConfig["sec"];
@@ -44,7 +45,14 @@ export function configOfFile(file: string, flags: Overrides): NfsConfig {
 
 export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): NfsConfig {
   const { name, path, squash, durability, allow = [] } = flags;
-  const rules = { squash, durability, sec: flags.sec, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
+  const rules = {
+    squash,
+    durability,
+    sec: flags.sec,
+    "read-only": flags.ro,
+    "privileged-ports": flags.privilegedPorts,
+    allow: [...new Set([...allow, ...ownMachine])],
+  };
   const file =
     typeof source === "string" && flags.contentPath !== undefined
       ? {

@@ -52,6 +52,7 @@ export interface ConfigFile {
   readonly pnfs?: boolean | undefined;
   readonly advertise?: ReturnType<typeof parseAdvertised> | undefined;
   readonly service?: string | undefined;
+  readonly "allow-users"?: string[] | undefined;
   readonly "max-connections": number;
   readonly "stop-timeout": number;
   readonly "trace-endpoint"?: string | undefined;
@@ -130,10 +131,10 @@ const share = keys({
     .refine((list) => list.length > 0, "expected a list such as [192.168.1.0/24]")
     .optional()
     .describe("Addresses, networks or '*'. Default: this machine."),
-  "privileged-ports": yesOrNo.default(false).describe("Accept only calls from ports below 1024."),
+  "privileged-ports": yesOrNo.default(true).describe("Without Kerberos, other machines must call from ports below 1024."),
   sec: parsed(parseFlavor, "expected one flavour, the weakest that clients may use")
     .optional()
-    .describe("The weakest flavour: sys (default), krb5, krb5i or krb5p."),
+    .describe("The weakest flavour: sys, krb5, krb5i or krb5p. Default: krb5 with a keytab, else sys."),
   durability: choice(durabilityLevels).optional().describe("Default: the best level that the stores have."),
 });
 
@@ -147,6 +148,7 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
   pnfs: yesOrNo.optional().describe("Clients read from all gateways of the cluster that have this."),
   advertise: parsed(parseAdvertised).optional().describe("HOST or HOST:PORT, where pNFS clients reach this gateway."),
   service: parsed(parseServiceName).optional().describe("Gateways with the same name take over from each other, with the locks."),
+  "allow-users": listOf(parsed(String)).optional().describe("Users of this machine who may connect, beside root and that of the gateway."),
   "max-connections": parsed(parseConnectionsMax).prefault(16_384),
   "stop-timeout": parsed(parseStopTimeout).prefault("30s").describe("How long a stop waits for the stores."),
   "trace-endpoint": parsed(parseTraceEndpoint).optional().describe("The URL of an OpenTelemetry collector. Default: no traces."),
@@ -156,7 +158,7 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
     .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")
     .prefault("60s")
     .describe("The lease of NFSv4, and the longest grace period."),
-  keytab: parsed(uncheckedPath).optional().describe("A file with the key of nfs/HOST. With it, the gateway offers Kerberos."),
+  keytab: parsed(uncheckedPath).optional().describe("A file with the key of nfs/HOST. With it, shares demand Kerberos."),
   principals: z
     .record(z.string(), parsed(parseUser), "expected users by their principals")
     .optional()

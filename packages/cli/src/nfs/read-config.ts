@@ -24,6 +24,7 @@ const sharesMax = 10_000;
 
 /** Flags that go before the file. */
 export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, CacheFlags, PeersKeys, TraceOptions {
+  readonly allowUser?: readonly string[];
   readonly maxConnections?: number;
   readonly stopTimeout?: number;
   readonly keytab?: string;
@@ -68,10 +69,11 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
   const stores = new Map(Object.entries(file.stores).map(([name, store]) => [name, storeOf(store, base)]));
   for (const name of stores.keys())
     if (!/^[\w.-]+$/.test(name)) complain(["stores", name], "expected a name of letters, digits, dots and dashes");
+  const kerberos = kerberosOf(file, base, overrides, complain);
   const shares: ShareConfig[] = [];
   for (const [index, entry] of file.shares.entries()) {
     const wrong = (key: keyof ShareEntry, message: string): never => complain(["shares", index, key], message);
-    const share = shareOf(entry, stores, base, wrong);
+    const share = shareOf({ ...entry, sec: entry.sec ?? (kerberos && "krb5") }, stores, base, wrong);
     for (const other of shares) checkPair(share, other, wrong);
     shares.push(share);
   }
@@ -84,6 +86,7 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     usesPortmapper: overrides.portmapper ?? file.portmapper ?? port === nfsPort,
     metrics: overrides.metrics ?? file.metrics ?? null,
     stateDirectory: overrides.state === undefined ? pathAt(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
+    allowedUsers: [...(file["allow-users"] ?? []), ...(overrides.allowUser ?? [])],
     connectionsMax: overrides.maxConnections ?? file["max-connections"],
     stopTimeoutMs: overrides.stopTimeout ?? file["stop-timeout"],
     traceEndpoint: overrides.traceEndpoint ?? file["trace-endpoint"],
@@ -91,7 +94,7 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     traceLimit: overrides.traceLimit ?? file["trace-limit"],
     leaseSeconds: Math.ceil(file.lease / 1000),
     cache: cacheOf(file, base, overrides, complain),
-    kerberos: kerberosOf(file, base, overrides, complain),
+    kerberos,
     stores,
     shares,
   };

@@ -4,7 +4,7 @@
  * Every call names a descriptor and at most one name, and follows no symlink. So no client can
  * reach a file outside of the directory, whatever it renames meanwhile.
  */
-import { constants, readFileSync } from "node:fs";
+import { closeSync, constants, openSync, readFileSync } from "node:fs";
 import { constants as system } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { assert, CfsError } from "@cfs/core";
@@ -82,6 +82,17 @@ export function actingAs<T>({ uid, gid, groups }: Caller, work: () => T): T {
     return rethrow(reason);
   } finally {
     if (mustSwitch) assert(calls.threadActAs(0, 0, []) === 0, "the thread is root again");
+  }
+}
+
+/** Whether the directories above `path` let this user pass. It asks for no attributes. */
+export function mayReach(caller: Caller, path: string): boolean {
+  try {
+    if (canActAsOthers) closeSync(actingAs(caller, () => openSync(path, onlyPath)));
+    return canActAsOthers;
+  } catch {
+    // Whatever the cause is, the user could not open the path either.
+    return false;
   }
 }
 

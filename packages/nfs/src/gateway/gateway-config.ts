@@ -66,6 +66,8 @@ export interface GatewayConfig {
   readonly stateDirectory: string;
   /** All stores of the type cluster share it. */
   readonly cache?: CacheOptions | undefined;
+  /** Users of this machine beside root and that of the gateway, by name or number. */
+  readonly allowedUsers: readonly string[];
   readonly connectionsMax: number;
   readonly stopTimeoutMs: number;
   readonly leaseSeconds: number;

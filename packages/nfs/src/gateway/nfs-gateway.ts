@@ -7,10 +7,10 @@ import { addSessionMetrics, cacheStatusOf } from "@cfs/client";
 import { CfsError, shellWord, sparingLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { CallFigures, Logger } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
-import { pollBeforeSleep } from "@cfs/native";
-import type { Time } from "@cfs/vfs";
+import { Admission, pollBeforeSleep } from "@cfs/native";
+import type { Caller, Time } from "@cfs/vfs";
 import { poolThreadsPerDisk } from "../directory/pool-share.ts";
-import { canActAsOthers } from "../directory/system-calls.ts";
+import { canActAsOthers, mayReach } from "../directory/system-calls.ts";
 import { checkKerberos } from "../kerberos/kerberos-config.ts";
 import { HeldUntil, outwait } from "../locks/held-until.ts";
 import { NfsServer } from "../nfs-server.ts";
@@ -103,6 +103,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   // libuv reads this when it first needs a thread. The gateway keeps four for its own files.
   process.env["UV_THREADPOOL_SIZE"] ??= String(4 + poolThreadsPerDisk * new Set(config.shares.map(({ source }) => storageOf(source))).size);
   await checkKerberos(config.kerberos);
+  const admission = await Admission.of(config.allowedUsers);
   await makePrivateDirectory(stateDirectory);
   const other = await askGateway(config);
   if (other !== null) {
@@ -133,7 +134,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   // Clients have applied their own.
   process.umask(0);
   const server = await NfsServer.open(
-    { shares, records, held, layouts, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
+    { shares, admission, records, held, layouts, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
     { ...config, serverName, ...descriptorLimits(config) },
   );
   owner.defer(() => server.close());
@@ -206,7 +207,12 @@ async function openShare(stores: StoreRegistry, config: ShareConfig, calls: Call
       details: { next },
     });
   }
-  return new Share({ ...opened, random: systemRandom(), calls }, { ...config, ...users, syncsChanges: config.durability !== "memory" });
+  const { source } = config;
+  const isInReach = "directory" in source ? (user: Caller): boolean => mayReach(user, source.directory) : undefined;
+  return new Share(
+    { ...opened, random: systemRandom(), calls, isInReach },
+    { ...config, ...users, syncsChanges: config.durability !== "memory" },
+  );
 }
 
 async function describe(share: Share): Promise<ServedShare> {

@@ -26,10 +26,7 @@ export function isWeaker(principal: Principal | null, demanded: Flavor): boolean
   return demanded !== "sys" && flavors.indexOf(principal?.flavor ?? "sys") < flavors.indexOf(demanded);
 }
 
-/**
- * A client without the option `sec` takes the first one that it can use. So a keytab alone changes
- * nothing for such a client.
- */
+/** A client without the option `sec` takes the first one that it can use. */
 export function flavorsFrom(demanded: Flavor): readonly Flavor[] {
   return demanded === "sys" ? ["sys", ...flavorsFrom("krb5")] : flavors.slice(flavors.indexOf(demanded)).toReversed();
 }

@@ -43,7 +43,7 @@ class Gateway {
   readonly error = vi.fn<Logger["error"]>();
   readonly logger = { ...silentLogger, error: this.error };
   readonly locks = new LockRegistry(new Grace({ startCount: 1, clients: stored, save }, leaseSeconds), this.logger, 10_000);
-  readonly monitor = new StatusMonitor(this.locks, this.logger, 1);
+  readonly monitor = new StatusMonitor(this.locks, { allowsLocks: () => true }, this.logger, 1);
   readonly tree = { isLost: false };
   readonly share = { tag: "t", options: { name: "/share" }, tree: { openLocks: (id: string) => this.#openLocks(id) } } as unknown as Share;
   opening: Promise<unknown> = Promise.resolve();

@@ -11,7 +11,7 @@ test("waits for no answer to a result, and keeps only the newest connections", a
   const connect = vi.spyOn(RpcClient, "connectTo");
   connect.mockImplementation(() => Promise.resolve({ call, [Symbol.dispose]: dispose } as unknown as RpcClient));
   onTestFinished(() => connect.mockRestore());
-  const shares = { list: [{ allows: () => true }], locate: () => ({}) };
+  const shares = { allowsLocks: () => true, locate: () => ({}) };
   const { procedures } = nlmProgram({
     shares,
     locks: { unlock: () => undefined, isLost: () => false, lost: { unlock: () => false } },

@@ -1,6 +1,7 @@
 /** NLM version 4, the locks of NFSv3 (RFC 1813, appendix II). */
 import { lockEndMax } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { isGuest } from "../rpc/dispatcher.ts";
 import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import { RpcClient } from "../rpc/rpc-client.ts";
@@ -78,7 +79,7 @@ async function answerByCall(
   lingering: Set<RpcClient>,
 ): Promise<NlmStatus> {
   const { address, localAddress } = call.peer;
-  if (!parts.shares.list.some((share) => share.allows(call.peer))) return "FAILED";
+  if (!parts.shares.allowsLocks(call)) return "FAILED";
   const reply = new XdrWriter();
   const status = await answer(parts, { ...call, reply }, handler);
   const note = (reason: unknown): void =>
@@ -106,6 +107,7 @@ function readRequest({ shares }: NlmParts, call: Call, isWrite: boolean): NlmReq
   const { rest } = args;
   const [host, handle, , pid] = [args.string(hostBytesMax), args.string(objectBytesMax), args.string(objectBytesMax), args.u32()];
   const range = lockOf(isWrite, args.bigint(), args.bigint());
+  if (isGuest(call)) shares.refuse(shares.list, peer);
   const owner = { ...shares.locate(handle, call), client: nlmClientKey(peer, host), name: String(pid) };
   return { peer, handle, owner, lock: range, pid, encoded: rest.toString("latin1", 0, rest.length - args.rest.length) };
 }

@@ -10,6 +10,7 @@ import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import { RpcClient } from "../rpc/rpc-client.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
+import type { ShareTable } from "../shares/share-table.ts";
 import type { LockRegistry } from "./lock-registry.ts";
 
 export interface NlmClient {
@@ -51,12 +52,14 @@ export class StatusMonitor implements Program {
   /** The state number that each client sent with its last lock. */
   readonly states: RecentMap<string, number> = new RecentMap(16_384);
   readonly #locks: LockRegistry;
+  readonly #shares: Pick<ShareTable, "allowsLocks">;
   readonly #logger: Logger;
   /** An odd number that rises with every start. */
   readonly #state: number;
   readonly #notified = new Set<string>();
 
-  constructor(locks: LockRegistry, logger: Logger, startCount: number) {
+  constructor(locks: LockRegistry, shares: Pick<ShareTable, "allowsLocks">, logger: Logger, startCount: number) {
+    this.#shares = shares;
     this.#locks = locks;
     this.#logger = logger;
     this.#state = 2 * startCount + 1;
@@ -68,7 +71,9 @@ export class StatusMonitor implements Program {
   }
 
   /** A machine can report only its own restart. It may add or leave out its domain. */
-  async restarted({ args, peer }: Call): Promise<string> {
+  async restarted(call: Call): Promise<string> {
+    const { args, peer } = call;
+    if (!this.#shares.allowsLocks(call)) return "ACCES";
     const [name, state] = [args.string(hostBytesMax), args.u32()];
     for (const key of this.#locks.clients) {
       const client = nlmClientOf(key);

@@ -12,6 +12,7 @@ import type { CallCounts } from "../call-counts.ts";
 import { senderOf } from "../kerberos/flavors.ts";
 import type { Principal } from "../kerberos/flavors.ts";
 import { andThen } from "../shares/file-tree.ts";
+import type { LocalCaller } from "./local-callers.ts";
 import { acceptStatus, authDenial, authStatus, beginReply, readCall } from "./message-format.ts";
 import type { CallHeader, Credentials, GssCredential } from "./message-format.ts";
 import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";
@@ -21,6 +22,8 @@ export interface Peer {
   readonly port: number;
   /** The address that the peer has connected to; null for UDP. */
   readonly localAddress: string | null;
+  /** Undefined for another machine. */
+  readonly local?: LocalCaller | undefined;
   /** The storage whose calls have filled the connection, and do not end. */
   stuck?: ReadonlySet<object | null>;
 }
@@ -37,6 +40,13 @@ export interface Call {
   readonly reply: XdrWriter;
   /** What the call may wait for. */
   storage: object | null;
+}
+
+export type Sender = Pick<Call, "peer" | "principal">;
+
+/** A user of this machine who has no ticket, and whom the gateway does not admit as such. */
+export function isGuest({ peer, principal }: Sender): boolean {
+  return principal === null && (peer.local?.refusal ?? null) !== null;
 }
 
 export interface Procedure {
@@ -89,7 +99,7 @@ export class Dispatcher {
     const args = new XdrReader(message);
     const header = readCall(args);
     if (header instanceof XdrWriter) return header;
-    if (header.gss === undefined) return this.#serve(header, peer, args, header.credentials, null);
+    if (header.gss === undefined) return this.#serve(header, peer, args, peer.local?.credentials ?? header.credentials, null);
     const { kerberos, logger } = this.#parts;
     if (kerberos !== null) return kerberos.answer(header, header.gss, args, peer, this.#serve.bind(this, header, peer));
     logger.info("a client has tried Kerberos, which needs --keytab", { client: peer.address });

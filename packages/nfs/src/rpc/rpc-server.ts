@@ -15,10 +15,12 @@ import { recordBytesMax } from "../limits.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionOwner } from "./connection.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import type { LocalCaller, LocalCallers } from "./local-callers.ts";
 import type { RecordMemory } from "./record-format.ts";
 
 export interface RpcServerParts {
   readonly dispatcher: Dispatcher;
+  readonly callers: LocalCallers;
   readonly pool: RecordMemory;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -29,6 +31,8 @@ export interface RpcServerParts {
 const heldBytesMax = withinMemory(128 << 20, 1 / 8);
 const callsPerConnection = 32;
 const datagramsMax = 256;
+/** Connections that wait for the name service. */
+const waitingMax = 256;
 /** Enough to ask for a mount, and to get the refusal. */
 const strangerRecordBytesMax = 4096;
 const stallSecondsMax = 120;
@@ -48,6 +52,7 @@ export class RpcServer implements ConnectionOwner {
   readonly #connectionsMax: number;
   readonly #calls = descriptorCalls();
   readonly #listeners: { close(): unknown }[] = [];
+  readonly #waiting = new Set<Socket>();
   #datagramCount = 0;
   #onEmpty: (() => void) | null = null;
 
@@ -66,7 +71,7 @@ export class RpcServer implements ConnectionOwner {
   /** A host of null means all addresses. */
   async listen(host: string | null, port: number): Promise<void> {
     const options = { pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
-    const tcp = createServer(options, (socket) => this.#accept(socket));
+    const tcp = createServer(options, (socket) => this.#identify(socket));
     try {
       await once(tcp.listen({ port, backlog: 4096, ...(host === null ? {} : { host }) }), "listening");
       const bound = tcp.address() as AddressInfo;
@@ -96,7 +101,8 @@ export class RpcServer implements ConnectionOwner {
     if (!this.#parts.isKnown(address) || this.#datagramCount >= datagramsMax) return;
     this.#datagramCount++;
     const answer = async (): Promise<void> => {
-      const reply = await this.dispatcher.answer(bytes, { address, port, localAddress: null });
+      const local = this.#parts.callers.ofDatagram(address, port);
+      const reply = await this.dispatcher.answer(bytes, { address, port, localAddress: null, local });
       datagram.answer(Buffer.concat(reply.views(4)));
     };
     answer()
@@ -104,10 +110,21 @@ export class RpcServer implements ConnectionOwner {
       .catch((reason: unknown) => this.logger.debug("a datagram got no reply", { client: address, reason: String(reason) }));
   }
 
+  #identify(socket: Socket): void {
+    const caller = this.#parts.callers.ofConnection(socket);
+    if (caller instanceof Promise && this.#waiting.size >= waitingMax) return void socket.destroy();
+    this.#waiting.add(socket);
+    const accept = (local: LocalCaller | undefined): void => {
+      if (this.#waiting.delete(socket)) this.#accept(socket, local);
+    };
+    if (caller instanceof Promise) caller.then(accept, () => socket.destroy());
+    else accept(caller);
+  }
+
   /** Takes the descriptor from Node, whose streams would copy every record. */
-  #accept(socket: Socket): void {
+  #accept(socket: Socket, local: LocalCaller | undefined): void {
     const { remoteAddress = "", remotePort = 0, localAddress = "" } = socket;
-    const peer = { address: plainAddress(remoteAddress), port: remotePort, localAddress: plainAddress(localAddress) };
+    const peer = { address: plainAddress(remoteAddress), port: remotePort, localAddress: plainAddress(localAddress), local };
     const isKnown = peer.address === peer.localAddress || this.#parts.isKnown(peer.address);
     const isWelcome = remoteAddress !== "" && (isKnown || 2 * this.connections.size < this.#connectionsMax);
     const fd = isWelcome ? this.#calls.fdDuplicate((socket as unknown as { _handle: { fd: number } })._handle.fd) : -1;
@@ -156,6 +173,8 @@ export class RpcServer implements ConnectionOwner {
   /** Stops listening, answers the calls that run, and closes the connections. */
   async close(): Promise<void> {
     for (const listener of this.#listeners.splice(0)) listener.close();
+    for (const socket of this.#waiting) socket.destroy();
+    this.#waiting.clear();
     for (const connection of this.connections) connection.finish();
     if (this.connections.size === 0) return;
     const cancel = this.#parts.clock.after(finishMs, () => this.connections.forEach((connection) => connection.close()));

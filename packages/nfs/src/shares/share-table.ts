@@ -6,7 +6,8 @@ import { nobody } from "../kerberos/accounts.ts";
 import { flavorsFrom, isWeaker, senderOf } from "../kerberos/flavors.ts";
 import type { Flavor } from "../kerberos/flavors.ts";
 import { KerberosRefusals } from "../kerberos/refusals.ts";
-import type { Call, Peer } from "../rpc/dispatcher.ts";
+import { isGuest } from "../rpc/dispatcher.ts";
+import type { Call, Peer, Sender } from "../rpc/dispatcher.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { andThen } from "./file-tree.ts";
@@ -38,10 +39,15 @@ export class ShareTable {
   locate(handle: string, call: Call): Located {
     const located = this.#find(handle);
     const { share } = located;
-    if (!share.allows(call.peer)) this.refuse([share], call.peer);
+    if (!share.allows(call)) this.refuse([share], call.peer);
     if (!isWeaker(call.principal, share.sec) || call.isExempt === true) return located;
     this.refusals.add("weak", { client: call.peer.address, sender: senderOf(call.principal), share: share.options.name, needs: share.sec });
     throw refusal("WRONGSEC");
+  }
+
+  /** The locks of NFSv3 belong to machines, so a guest could release those of other users. */
+  allowsLocks(sender: Sender): boolean {
+    return !isGuest(sender) && this.list.some((share) => share.allows(sender));
   }
 
   /** Null stands for the directories above the shares. */
@@ -73,10 +79,13 @@ export class ShareTable {
   }
 
   /** Logs why none of these shares lets the client in. */
-  refuse(shares: readonly Share[], { address }: Peer): never {
-    const next = shares.some((share) => share.allowsAddress(address))
-      ? "the client must use a port below 1024"
-      : `to let it in, add --allow ${address}, or the same under "allow" in the configuration`;
+  refuse(shares: readonly Share[], { address, localAddress, local }: Peer): never {
+    const isListed = shares.some((share) => share.allowsAddress(address) || (address === localAddress && share.allowsAddress("127.0.0.1")));
+    const next = !isListed
+      ? `to let it in, add --allow ${address}, or the same under "allow" in the configuration`
+      : local?.refusal
+        ? `${local.refusal.text}; ${String(local.refusal.details["next"])}`
+        : 'the client must use a port below 1024, or the gateway needs --no-privileged-ports or "privileged-ports: false"';
     this.#logger.warn("a client is not allowed", { client: address, shares: shares.map(({ options }) => options.name).join(" "), next });
     throw refusal("ACCES");
   }
@@ -94,7 +103,7 @@ export class ShareTable {
     call.storage = share.tree;
     return andThen(
       share.tree.status(id, detail),
-      (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer), detail === "rights"),
+      (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call), detail === "rights"),
     );
   }
 

@@ -10,8 +10,12 @@ import { BlockList, isIP } from "node:net";
 import { assert, RecentMap } from "@cfs/core";
 import type { CallFigures, Random } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
+import { nobody } from "../kerberos/accounts.ts";
 import type { Flavor } from "../kerberos/flavors.ts";
-import type { Peer } from "../rpc/dispatcher.ts";
+import { isGuest } from "../rpc/dispatcher.ts";
+import type { Sender } from "../rpc/dispatcher.ts";
+import { firstOpenPort } from "../rpc/local-callers.ts";
+import type { LocalCaller } from "../rpc/local-callers.ts";
 import type { Credentials } from "../rpc/message-format.ts";
 import type { FileId, FileTree } from "./file-tree.ts";
 
@@ -25,7 +29,7 @@ export interface ShareOptions {
   readonly anonymousGid: number;
   /** Addresses, networks such as "10.0.0.0/8", or "*". */
   readonly allow: readonly string[];
-  /** Calls must come from a port below 1024, which only root of the client can use. */
+  /** Without a ticket, another machine must call from a port that only its root can use. */
   readonly needsPrivilegedPort: boolean;
   /** The weakest flavour that it takes. Default: sys. */
   readonly sec?: Flavor | undefined;
@@ -41,13 +45,14 @@ export interface ShareParts {
   readonly random: Random;
   /** Counts the bytes, for metrics. */
   readonly calls?: CallFigures | undefined;
+  /** Whether a user of this machine can get to the top directory without the gateway. */
+  readonly isInReach?: ((user: Caller) => boolean) | undefined;
 }
 
 export interface ShareCaller extends Caller {
   /**
-   * Whether files keep the setuid and setgid bits that this caller gives them. Any user can claim
-   * any id from an unprivileged port, and could use such a file to become that user outside of the
-   * share.
+   * Whether files keep the setuid and setgid bits that this caller gives them. A caller who is not
+   * root of its machine could use such a file to become another user outside of the share.
    */
   readonly maySetId: boolean;
 }
@@ -72,12 +77,15 @@ export class Share {
   readonly calls: CallFigures | undefined;
   readonly #sign: (id: FileId) => string;
   readonly #random: Random;
+  readonly #isInReach: ShareParts["isInReach"];
+  /** By connection, so a new one obeys a `chmod` above the share. */
+  readonly #guests = new WeakMap<LocalCaller, boolean>();
   readonly #networks = new BlockList();
   readonly #allowed = new RecentMap<string, boolean>(4096);
   readonly #handles = new RecentMap<FileId, string>(1024);
   #verifier = { lossCount: -1, text: "" };
 
-  constructor({ tree, root, handleKey, random, calls }: ShareParts, options: ShareOptions) {
+  constructor({ tree, root, handleKey, random, calls, isInReach }: ShareParts, options: ShareOptions) {
     this.options = options;
     this.tree = tree;
     this.root = root;
@@ -91,6 +99,7 @@ export class Share {
         .digest(),
     );
     this.#random = random;
+    this.#isInReach = isInReach;
     for (const network of options.allow.flatMap((one) => (one === "*" ? ["0.0.0.0/0", "::/0"] : [one]))) {
       const [address = "", bits] = network.split("/");
       if (bits === undefined) this.#networks.addAddress(address, familyOf(address));
@@ -115,15 +124,28 @@ export class Share {
     return this.#allowed.get(address) ?? this.#allowed.set(address, this.#networks.check(address, familyOf(address)));
   }
 
-  allows({ address, port, localAddress }: Peer): boolean {
+  allows({ peer: { address, port, localAddress, local }, principal }: Sender): boolean {
     // This machine can connect through any of its addresses.
-    const isAllowed = this.allowsAddress(address) || (address === localAddress && this.allowsAddress("127.0.0.1"));
-    return isAllowed && (port < 1024 || !this.options.needsPrivilegedPort);
+    if (!this.allowsAddress(address) && !(address === localAddress && this.allowsAddress("127.0.0.1"))) return false;
+    if (principal !== null) return true;
+    if (local === undefined) return port < firstOpenPort || !this.options.needsPrivilegedPort;
+    return local.refusal === null || this.#takesGuest(local);
   }
 
-  callerOf(credentials: Credentials | null, peer?: Peer): ShareCaller {
+  /** A guest acts as itself, and so gains nothing by a directory that it can open anyway. */
+  #takesGuest(guest: LocalCaller): boolean {
+    const { credentials, isProven } = guest;
+    if (credentials === null || !isProven || this.#isInReach === undefined) return false;
+    if (!this.#guests.has(guest)) this.#guests.set(guest, this.#isInReach({ ...credentials, pid: 0 }));
+    return this.#guests.get(guest) === true;
+  }
+
+  callerOf(credentials: Credentials | null, sender?: Sender): ShareCaller {
     const { squash, anonymousUid, anonymousGid } = this.options;
-    const maySetId = squash === "none" || (peer !== undefined && peer.port < 1024);
+    // The anonymous user often owns all files.
+    if (sender !== undefined && isGuest(sender)) return { ...(credentials ?? nobody), pid: 0, maySetId: false };
+    const isOfRoot = sender !== undefined && sender.peer.port < firstOpenPort && !sender.peer.local?.credentials;
+    const maySetId = squash === "none" || isOfRoot;
     if (credentials === null || squash === "all") return { uid: anonymousUid, gid: anonymousGid, pid: 0, groups: [], maySetId };
     const mapped = (id: number, anonymous: number): number => (id === noId || (id === 0 && squash === "root") ? anonymous : id);
     const groups = credentials.groups.map((gid) => mapped(gid, anonymousGid));

@@ -1,11 +1,13 @@
 /**
  * MOUNT version 3 (RFC 1813, appendix I). A client sees only the shares that allow it, and only its
- * own mounts. The gateway's own machine sees everything.
+ * own mounts. Users of this machine whom the gateway admits see everything.
  */
 import type { Logger } from "@cfs/core";
 import { flavorNumbers } from "../kerberos/flavors.ts";
-import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
+import { isGuest } from "../rpc/dispatcher.ts";
+import type { Call, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
+import type { Share } from "../shares/share.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
 import { refusal, statusNumbers, statusOf } from "../status.ts";
@@ -73,14 +75,19 @@ export class MountProgram implements Program {
     return "OK";
   }
 
-  #dump({ peer, reply }: Call): Status {
-    for (const { address, path } of this.mounts) if (address === peer.address || isOwn(peer)) reply.bool(true).string(address).string(path);
+  #dump(call: Call): Status {
+    const { peer, reply } = call;
+    for (const { address, path } of isGuest(call) ? [] : this.mounts)
+      if (address === peer.address || peer.local !== undefined) reply.bool(true).string(address).string(path);
     reply.bool(false);
     return "OK";
   }
 
-  #export({ peer, reply }: Call): Status {
-    for (const share of this.#shares.list.filter((one) => one.allowsAddress(peer.address) || isOwn(peer))) {
+  #export(call: Call): Status {
+    const { peer, reply } = call;
+    const isShown = (share: Share): boolean =>
+      isGuest(call) ? share.allows(call) : peer.local !== undefined || share.allowsAddress(peer.address);
+    for (const share of this.#shares.list.filter(isShown)) {
       reply.bool(true).string(share.path);
       for (const network of share.options.allow) reply.bool(true).string(network);
       reply.bool(false);
@@ -92,8 +99,4 @@ export class MountProgram implements Program {
 
 function namesOf(path: string): string[] {
   return path.split("/").filter((name) => name !== "");
-}
-
-function isOwn({ address, localAddress }: Peer): boolean {
-  return address === localAddress || address === "127.0.0.1" || address === "::1";
 }

@@ -39,7 +39,7 @@ async function readerOf({ call }: Compound, file: SharedFile): Promise<{ readonl
   const { uid, gid, groups } = call.credentials;
   const reader = { uid, gid: groups.includes(file.status.gid) ? file.status.gid : gid, groups: [] };
   try {
-    await new SharedFile(file.share, file, file.share.callerOf(reader, call.peer)).mustAllowData(mayRead);
+    await new SharedFile(file.share, file, file.share.callerOf(reader, call)).mustAllowData(mayRead);
     return reader;
   } catch (reason) {
     if (statusOf(reason) === "ACCES") return null;

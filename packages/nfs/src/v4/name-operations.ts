@@ -189,8 +189,7 @@ export async function readDirectory(compound: Compound): Promise<void> {
   } else {
     // The cookies 0 to 2 are reserved.
     for (const [index, [name, child]] of [...directory.children].entries())
-      if (index + 3 > cookie && child.allows(compound.call.peer))
-        isEnd &&= add(BigInt(index + 3), name, await enter(compound, child, true));
+      if (index + 3 > cookie && child.allows(compound.call)) isEnd &&= add(BigInt(index + 3), name, await enter(compound, child, true));
   }
   if (!isEnd && reply.mark === firstMark) throw refusal("TOOSMALL");
   reply.bool(false).bool(isEnd);

@@ -3,7 +3,7 @@
  * shares. The handle of each one is the tag of its path.
  */
 import type { Time } from "@cfs/vfs";
-import type { Peer } from "../rpc/dispatcher.ts";
+import type { Sender } from "../rpc/dispatcher.ts";
 import type { FileStatus } from "../shares/file-tree.ts";
 import { tagOf } from "../shares/share.ts";
 import type { Share } from "../shares/share.ts";
@@ -44,8 +44,8 @@ export class PseudoDirectory {
     return child;
   }
 
-  allows(peer: Peer): boolean {
-    return this.#shares.some((share) => share.allows(peer));
+  allows(sender: Sender): boolean {
+    return this.#shares.some((share) => share.allows(sender));
   }
 
   /** This directory and all below it. */

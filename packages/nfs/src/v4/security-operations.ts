@@ -30,7 +30,7 @@ export async function securityOfHandle(compound: Compound): Promise<void> {
 /** It drops the current file, whose flavour nobody has checked. */
 function writeFlavors(compound: Compound, share: Share | null): void {
   const { reply, parts, call } = compound;
-  if (share?.allows(call.peer) === false) parts.shares.refuse([share], call.peer);
+  if (share?.allows(call) === false) parts.shares.refuse([share], call.peer);
   const offered = parts.shares.flavorsOf(share);
   reply.u32(offered.length);
   for (const flavor of offered) {

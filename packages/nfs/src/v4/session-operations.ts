@@ -48,7 +48,7 @@ export async function exchangeId({ args, reply, parts, call, minorVersion }: Com
     args.bytes();
     args.skip(12);
   }
-  if (!parts.root.allows(call.peer)) parts.shares.refuse(parts.shares.list, call.peer);
+  if (!parts.root.allows(call)) parts.shares.refuse(parts.shares.list, call.peer);
   const known = clients.withKey(key).find(({ creation }) => creation.reply !== null);
   if (known !== undefined) mustOwn({ call, parts }, known);
   const creatorUid = call.credentials?.uid ?? null;
