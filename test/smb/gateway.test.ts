@@ -47,6 +47,16 @@ describe.skipIf(why !== null)("files", () => {
     expect(await readdir(site.team)).toEqual([]);
   });
 
+  test("a local user reaches neither the mount nor the files of Samba", async () => {
+    await writeFile(shared("for all"), "small text", { mode: 0o644 });
+    onTestFinished(() => rm(shared("for all")));
+    expect(await site.client('get "for all" -', as(other))).toContain("small text");
+    for (const path of ["share/for all", "samba/lock/locking.tdb"].map((name) => local(`run/127.0.0.1-445/${name}`))) {
+      await site.must("test", "-r", path);
+      expect((await site.run("setpriv", "--reuid=2", "--regid=2", "--clear-groups", "cat", path)).stderr).toContain("Permission denied");
+    }
+  });
+
   test("streams and DOS attributes follow a file that a mount renames", async () => {
     await site.client(`put ${local("large")} plain; put ${local("small")} plain:note; setmode plain +hs`);
     await site.must("mv", shared("plain"), shared("marked"));

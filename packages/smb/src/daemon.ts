@@ -45,11 +45,14 @@ export class Daemon {
   readonly #name: keyof typeof losses;
   readonly #samba: Samba;
   readonly #logger: Logger;
+  readonly #before: () => readonly string[];
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
   #lastLine = "";
 
-  constructor(name: keyof typeof losses, samba: Samba, logger: Logger) {
+  /** `before` gives the words in front of the program, at each start. */
+  constructor(name: keyof typeof losses, samba: Samba, logger: Logger, before: () => readonly string[] = () => []) {
+    this.#before = before;
     this.#name = name;
     this.#samba = samba;
     this.#logger = logger;
@@ -82,7 +85,8 @@ export class Daemon {
   async #run(program: string): Promise<string> {
     // Without --daemon it would take its standard input for a client.
     const args = [...this.#samba.arguments, "--daemon", "--foreground", "--no-process-group", "--debug-stdout"];
-    const child = spawn(program, args, { cwd: "/", detached: true });
+    const [file = program, ...words] = [...this.#before(), program, ...args];
+    const child = spawn(file, words, { cwd: "/", detached: true });
     await once(child, "spawn");
     const group = child.pid === undefined ? null : -child.pid;
     const closed = once(child, "close");

@@ -1,11 +1,11 @@
 /**
  * Starts the parts of a gateway: a mount, the configuration, smbd, and the metrics.
  *
- * Invariant: no client writes to the local disk. Nobody but root, who cannot log in, may enter the
- * mount point while the mount is missing.
+ * Invariants: no client writes to the local disk. Nobody but root, who cannot log in, may enter the
+ * mount point while the mount is missing. Other users of this machine reach the mount only by SMB.
  */
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { chmodSync, rmSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
@@ -23,6 +23,7 @@ import { markIds } from "./domain/id-mark.ts";
 import { startNameService } from "./domain/name-service.ts";
 import { realmOfKeytab } from "./keytab-format.ts";
 import { checkModules } from "./modules.ts";
+import { inOwnView } from "./own-view.ts";
 import { placesOf } from "./places.ts";
 import { gatewaySections, privateSettings } from "./samba-config.ts";
 import type { Served, ShareRules } from "./samba-config.ts";
@@ -62,12 +63,23 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
   const isVerbose = mount.logLevel === "debug";
   const kerberos = config.keytab === null ? null : kerberosOf(config.keytab);
   const listen = await freeAddress(config.listen);
-  const { top, mountpoint, changesSocket, samba: directory } = placesOf(listen);
+  const places = placesOf(listen);
+  const { top, mountpoint, changesSocket, samba: directory } = places;
   await using owner = new AsyncDisposableStack();
-  for (const folder of [dirname(top), top]) makeFolder(folder, 0o755);
+  makeFolder(dirname(top), 0o755);
+  makeFolder(top, 0o700);
   makeFolder(stateDirectory, 0o700);
   const relay = owner.use(new ChangeRelay());
   await relay.listen(changesSocket);
+  // A gateway of 0.5.0 has left it open.
+  chmodSync(top, 0o700);
+  const samba = new Samba(directory);
+  const clear = (): void => {
+    signalProcess(samba.pidOf("samba-dcerpcd"), "SIGTERM");
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  };
+  // That daemon has the namespace of smbd, which would keep an old mount alive.
+  clear();
 
   const mountMetrics = mount.http === null ? null : await freeAddress({ host: "127.0.0.1", port: 0 });
   // A gateway that was killed leaves its mount.
@@ -87,12 +99,6 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
   const { uid, mode } = await stat(mountpoint);
   const guest = config.hasGuests ? ((uid === 0 ? null : accountOf(uid))?.name ?? "nobody") : null;
 
-  const samba = new Samba(directory);
-  const clear = (): void => {
-    signalProcess(samba.pidOf("samba-dcerpcd"), "SIGTERM");
-    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  };
-  clear();
   owner.defer(clear);
   const module = hasModule ? { changesSocket } : null;
   const served = { ...config, listen, mountpoint, guest, kerberos, module, isVerbose };
@@ -100,7 +106,7 @@ export async function startSmbGateway(config: SmbConfig, logger: Logger, signal:
   await samba.configure(gatewaySections(own, served), membership === null ? undefined : secretsPath);
   if (hasModule) owner.use(relay.follow(mountpoint, mount.subdir ?? "/", logger));
   const userCount = (await usersOf(samba)).length;
-  const smbd = owner.use(new Daemon("smbd", samba, logger));
+  const smbd = owner.use(new Daemon("smbd", samba, logger, () => inOwnView(places, [stateDirectory, config.keytab ?? "/"])));
   if (mount.http !== null && mountMetrics !== null)
     owner.use(await serveMetrics(new SmbMetrics({ samba, smbd, mountMetrics }, listen), mount.http, logger));
   await smbd.whenListening(listen, signal);
