@@ -1,6 +1,6 @@
 /** `cfs fsck` on a state that was broken on purpose behind the server's back: told, mended with --repair, and clean afterwards. Needs root and /dev/fuse. */
 import { readFileSync } from "node:fs";
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { silentLogger, systemClock } from "@cfs/core";
 import { decodeInode, encodeInode } from "@cfs/namespace";
@@ -89,7 +89,9 @@ test.skipIf(reason !== null)(
     ]);
 
     const again = await cluster.mount();
-    expect((await readFile(join(again.path, `lost+found-${lost}`))).equals(Buffer.alloc(200_002, 2))).toBe(true);
+    const folder = join(again.path, "lost+found", ...(await readdir(join(again.path, "lost+found"))));
+    expect(await stat(folder)).toMatchObject({ uid: 0, mode: 0o40_700 });
+    expect((await readFile(join(folder, `lost+found-${lost}`))).equals(Buffer.alloc(200_002, 2))).toBe(true);
     expect((await readFile(join(again.path, "dir/counted"))).equals(Buffer.alloc(1001, 1))).toBe(true);
     await again.umount();
   },

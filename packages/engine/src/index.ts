@@ -14,6 +14,8 @@ export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";
 export { filesIn, heldFiles } from "./upkeep/check/damaged-files.ts";
 export { DriveVerifier } from "./upkeep/check/drive-verifier.ts";
 export { Screening } from "./upkeep/check/screening.ts";
+export { makeLostFolder } from "./upkeep/check/lost-folder.ts";
+export type { LostFolder } from "./upkeep/check/lost-folder.ts";
 export { fsck } from "./upkeep/check/fsck.ts";
 export { findPaths, shownName } from "./shards/views/paths.ts";
 export { reportWhile } from "./upkeep/check/running-report.ts";

@@ -121,6 +121,8 @@ export const rulesWithRestoreJobs: number = 10;
 
 /** The first version with screenings for fsck, and with repairs under a condition. */
 export const rulesWithScreening: number = 11;
+/** The first version in which a repair makes a private folder for the inodes without a name. */
+export const rulesWithLostFolders: number = 13;
 /** The first version in which a shard keeps the results of long counts. */
 export const rulesWithFigures: number = 11;
 /** The first version in which a cluster can shrink to one voter. */

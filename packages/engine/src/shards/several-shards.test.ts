@@ -3,7 +3,7 @@
  */
 import { rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { nameOfLost, shardOfSegment } from "@cfs/namespace";
+import { live, nameOfLost, rulesWithLostFolders, shardOfSegment } from "@cfs/namespace";
 import { expect, test, vi } from "vitest";
 import { fsck } from "../upkeep/check/fsck.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
@@ -58,7 +58,7 @@ test("what a lost drive held is rebuilt in all shards", async () => {
   expect(await bed.check()).toEqual([]);
 });
 
-test("a check repairs each shard, and gives a lost directory a name in another one", async () => {
+test("a check repairs each shard, and gives a lost directory a private name in another one", async () => {
   const { bed, files } = await bedWithFiles();
   await using _ = bed;
   const { shards } = bed.engine;
@@ -71,8 +71,18 @@ test("a check repairs each shard, and gives a lost directory a name in another o
   top.setDirent(rootInode, "d1" as Name, null);
   // A state that was stored a moment ago is stored again only after a command.
   for (const ino of files) await bed.punch(ino, 0, 4096);
+  // Under earlier rules it could only get a name that everybody finds.
+  const map = shards.map ?? expect.unreachable("the bed is formatted");
+  const held = vi.spyOn(shards, "map", "get").mockReturnValue({ ...map, rulesVersion: rulesWithLostFolders - 1 });
   const findings = (await findingsOf(bed)).join("\n");
+  expect(await bed.check()).toEqual([expect.stringContaining(`inode ${lost}: `)]);
+  held.mockRestore();
+  await findingsOf(bed);
   expect(findings).toContain("usage inodes: the sum is 7, but a recount gives 2");
-  expect(top.dirent(rootInode, nameOfLost(lost))).toEqual({ ino: lost, kind: "directory" });
+  const { views } = bed.engine;
+  const found = await views.inode(live, lost);
+  const folder = await views.inode(live, found?.home?.parent ?? rootInode);
+  expect([found?.home?.name, folder?.uid, folder?.mode]).toEqual([nameOfLost(lost), 0, 0o700]);
+  expect(folder?.parent).toBe(top.dirent(rootInode, "lost+found" as Name)?.ino);
   expect(await bed.check()).toEqual([]);
 });

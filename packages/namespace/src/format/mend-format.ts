@@ -8,6 +8,8 @@
  *     logRun    | run v | extents s | bytes s |
  *     regions   | ino v | count v | index v | … |
  *     marks, reconnect   | ino v |
+ *     reconnectIn     | ino v | parent v |
+ *     folder    | parent v | name latin1 | mode v | time |
  *     xattrs    | ino v | count v | name utf8 | … |
  *     counters  | nextInodeCount v | nextSegment v |
  *     extentBytes   as segment
@@ -20,11 +22,12 @@
  *     derivedSum      | key latin1 | mendCount v | count v | delta s | … |
  *     queue           | key latin1 | count v | delta s | … |
  */
-import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
+import type { ByteReader, ByteWriter, InodeNumber, Name } from "@cfs/core";
 import { readSum, writeSum } from "../derived/derived-format.ts";
 import type { ChunkDelta, Mend, MendItem } from "../operations/mend.ts";
 import { usageNames } from "../operations/mend.ts";
 import { readAccount, writeAccount } from "../quotas/quota-format.ts";
+import { readMoment, writeMoment } from "./command-parts.ts";
 import { readFingerprint, readSegmentId, writeFingerprint } from "./content-format.ts";
 import { readList, readSigned, writeSigned } from "./record-codec.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
@@ -49,7 +52,9 @@ const kinds = [
   "derivedSum",
   "ifUnchanged",
   "queue",
-] as const satisfies readonly MendItem["kind"][];
+  "reconnectIn",
+  "folder",
+] as const satisfies readonly (MendItem["kind"] | "reconnectIn")[];
 
 function writeDeltas(writer: ByteWriter, deltas: readonly ChunkDelta[]): void {
   writer.varint(deltas.length);
@@ -61,6 +66,8 @@ function readDeltas(reader: ByteReader): ChunkDelta[] {
 }
 
 function writeItem(writer: ByteWriter, item: MendItem): unknown {
+  if (item.kind === "reconnect" && item.parent !== undefined)
+    return writer.u8(kinds.indexOf("reconnectIn")).varint(item.ino).varint(item.parent);
   writer.u8(kinds.indexOf(item.kind));
   switch (item.kind) {
     case "usage":
@@ -81,6 +88,8 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
     case "marks":
     case "reconnect":
       return writer.varint(item.ino);
+    case "folder":
+      return writeMoment(writer.varint(item.parent).latin1(item.name).varint(item.mode), item.time);
     case "ifUnchanged":
       return writer.varint(item.ino).varint(item.mark);
     case "xattrs":
@@ -133,6 +142,10 @@ function readItem(reader: ByteReader): MendItem {
     case "marks":
     case "reconnect":
       return { kind, ino: readInodeNumber(reader) };
+    case "reconnectIn":
+      return { kind: "reconnect", ino: readInodeNumber(reader), parent: readInodeNumber(reader) };
+    case "folder":
+      return { kind, parent: readInodeNumber(reader), name: reader.latin1() as Name, mode: reader.varint(), time: readMoment(reader) };
     case "ifUnchanged":
       return { kind, ino: readInodeNumber(reader), mark: reader.varint() };
     case "xattrs":

@@ -25,6 +25,8 @@ import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import { markShared } from "../snapshots/ledger-state.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { mendFolder } from "./mend-folder.ts";
+import type { FolderMend } from "./mend-folder.ts";
 import { mendQueue } from "./mend-queue.ts";
 import type { QueueMend } from "./mend-queue.ts";
 
@@ -49,6 +51,7 @@ export type MendItem =
   | DedupeMend
   | DerivedMend
   | QueueMend
+  | FolderMend
   | { readonly kind: "usage"; readonly name: keyof Usage; readonly delta: number }
   | {
       readonly kind: "inode";
@@ -73,8 +76,11 @@ export type MendItem =
   | { readonly kind: "counters"; readonly nextInodeCount: number; readonly nextSegment: number }
   /** The command does nothing unless the inode still has this `placeMarkOf`. */
   | { readonly kind: "ifUnchanged"; readonly ino: InodeNumber; readonly mark: number }
-  /** A file or directory without a name gets one in the root directory: `nameOfLost`. */
-  | { readonly kind: "reconnect"; readonly ino: InodeNumber };
+  /**
+   * A file or directory without a name gets one in `parent`: `nameOfLost`. A check leaves `parent`
+   * to the repair. In the logs of earlier rules there is none, and the name is in the root.
+   */
+  | { readonly kind: "reconnect"; readonly ino: InodeNumber; readonly parent?: InodeNumber };
 
 export interface Mend {
   readonly type: "mend";
@@ -99,9 +105,9 @@ export function placeMarkOf({ kind, parent, nlink }: Inode): number {
 
 export function mend(state: State, command: Mend): Outcome {
   const { content } = state;
-  // The root directory may be in another shard. Then these come alone, as a transaction.
+  // The new parent may be in another shard. Then these come alone, as a transaction.
   const lost = command.items.filter((item) => item.kind === "reconnect");
-  for (const { ino } of lost) readLost(state, ino);
+  for (const item of lost) readLost(state, item);
   const conditions = command.items.filter((item) => item.kind === "ifUnchanged");
   for (const { ino, mark } of conditions) {
     const inode = state.inode(ino);
@@ -110,7 +116,7 @@ export function mend(state: State, command: Mend): Outcome {
   if (command.items.length === 0 || command.items.some(({ kind }) => kind !== "derivedKey" && kind !== "derivedSum" && kind !== "queue"))
     content?.feed.add({ kind: "repaired" });
   if (lost.length + conditions.length === command.items.length) {
-    for (const { ino } of lost) reconnect(state, ino);
+    for (const item of lost) reconnect(state, item);
     return done;
   }
   if (content === null || content.superblock() === null) return fail("INVALID");
@@ -150,7 +156,9 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
     case "counters":
       return mendCounters(content, item);
     case "reconnect":
-      return reconnect(state, item.ino);
+      return reconnect(state, item);
+    case "folder":
+      return mendFolder(state, content, item);
     case "ifUnchanged":
       return undefined;
   }
@@ -267,20 +275,25 @@ function isNameless(inode: Inode): boolean {
 }
 
 /** What `reconnect` needs. */
-function readLost(state: State, ino: InodeNumber): { readonly inode: Inode | null; readonly top: Inode | null; readonly isNamed: boolean } {
-  return { inode: state.inode(ino), top: state.inode(rootInode), isNamed: state.dirent(rootInode, nameOfLost(ino)) !== null };
+function readLost(
+  state: State,
+  { ino, parent = rootInode }: Item<"reconnect">,
+): { readonly inode: Inode | null; readonly top: Inode | null; readonly isNamed: boolean } {
+  return { inode: state.inode(ino), top: state.inode(parent), isNamed: state.dirent(parent, nameOfLost(ino)) !== null };
 }
 
-function reconnect(state: State, ino: InodeNumber): void {
-  const { inode, top, isNamed } = readLost(state, ino);
+function reconnect(state: State, item: Item<"reconnect">): void {
+  const { ino } = item;
+  const { inode, top, isNamed } = readLost(state, item);
   const name = nameOfLost(ino);
   if (inode === null || top === null || !isNameless(inode) || isNamed) return;
+  if (item.parent !== undefined && (top.kind !== "directory" || top.nlink === 0 || top.ino === ino)) return;
   state.changeInode(inode);
   state.changeInode(top);
-  state.setDirent(rootInode, name, { ino, kind: inode.kind });
+  state.setDirent(top.ino, name, { ino, kind: inode.kind });
   top.entryCount += 1;
   if (inode.kind === "directory") {
-    inode.parent = rootInode;
+    inode.parent = top.ino;
     top.nlink += 1;
   } else inode.nlink = 1;
   witnessLinks(state, inode);

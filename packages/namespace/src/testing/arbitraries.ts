@@ -295,6 +295,8 @@ const mendItems: Arbitrary<MendItem> = fc.oneof(
   fc.record({ kind: fc.constant("logRun" as const), run: fc.nat(), extentsDelta: signed, bytesDelta: signed }),
   fc.record({ kind: fc.constant("regions" as const), ino: inodeNumbers, indexes: fc.array(fc.nat(), { maxLength: 4 }) }),
   fc.record({ kind: fc.constantFrom("marks" as const, "reconnect" as const), ino: inodeNumbers }),
+  fc.record({ kind: fc.constant("reconnect" as const), ino: inodeNumbers, parent: inodeNumbers }),
+  fc.record({ kind: fc.constant("folder" as const), parent: inodeNumbers, name: names, mode: fc.nat(0o7777), time: moments }),
   fc.record({ kind: fc.constant("xattrs" as const), ino: inodeNumbers, names: fc.array(fc.string(), { maxLength: 3 }) }),
   fc.record({ kind: fc.constant("counters" as const), nextInodeCount: safe, nextSegment: safe }),
 ) as Arbitrary<MendItem>;

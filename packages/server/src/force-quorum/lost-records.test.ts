@@ -1,6 +1,6 @@
 /** A forced repair and the walk of a salvage, over a state with records that nobody can read. */
 import { CfsError, rootInode } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
 import { fileRange, keyAfter, listSegments, KvState, locate, MemoryKv, regionBytes, regionKey, segmentKey } from "@cfs/namespace";
 import type { Inode, KvReader } from "@cfs/namespace";
@@ -137,8 +137,15 @@ test("damaged names cost no other name, and another survivor stands in for them"
   const kv = await copyOf(bed);
   const [names, inodes] = [await keysOf(kv, "D"), await keysOf(kv, "I")];
   const [one, other] = [100, 400].map((at) => ({ begin: names[at], end: keyAfter(names[at + 9]) }));
-  const { losses, state } = await repair(kv, [one, other]);
-  expect([losses.map(({ kind }) => kind), state.inode(rootInode)?.entryCount]).toEqual([Array(20).fill("nameless"), 600]);
+  const { losses, state, findings } = await repair(kv, [one, other]);
+  const [, top = "", name = ""] = losses[0]?.path?.split("/") ?? [];
+  const folder = state.dirent(state.dirent(rootInode, top as Name)?.ino ?? rootInode, name as Name)?.ino ?? rootInode;
+  expect([top, state.inode(folder), findings]).toEqual([
+    "lost+found",
+    expect.objectContaining({ uid: 0, mode: 0o700, entryCount: 20 }),
+    losses,
+  ]);
+  expect([losses.map(({ kind }) => kind), state.inode(rootInode)?.entryCount]).toEqual([Array(20).fill("nameless"), 581]);
   expect((await repair(kv, [one], [other])).losses).toEqual([]);
 
   const tree = new TreeRemains([new KvState(damaged(kv, [one, other, only(inodes[5])]) as MemoryKv)]);

@@ -3,9 +3,11 @@
  *
  * Invariant: no inode that counts a link is dropped. Only names go that lead nowhere.
  */
-import { rootInode } from "@cfs/core";
+import { CfsError, systemClock } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
+import { makeLostFolder } from "@cfs/engine";
+import type { LostFolder } from "@cfs/engine";
+import { checkState, listSnapshots, live, nameOfLost, pastLostCounts, shardOf } from "@cfs/namespace";
 import type { Dirent, ProblemMend } from "@cfs/namespace";
 import { beginPhase } from "@cfs/tier/recovery";
 import type { Job } from "@cfs/tier/recovery";
@@ -34,6 +36,27 @@ const roundsMax = 8;
 function listsAgain(tree: TreeRemains, directory: InodeNumber): boolean {
   if (tree.cut !== live || !tree.isInBucket(directory)) return false;
   return applyOffline(tree.stateOf(directory), { type: "changeOrigin", change: { kind: "listed", directory, skipped: null } }) === 0;
+}
+
+async function newFolder({ shards, used }: MendParts, tree: TreeRemains): Promise<LostFolder> {
+  const folder = await makeLostFolder(
+    {
+      inode: async (ino) => tree.inode(ino),
+      dirent: async (parent, name) => tree.stateOf(parent).dirent(parent, name),
+      async mend(item) {
+        const shard = shards[shardOf(item.parent, shards.length)] as NewShard;
+        // Its records may be too old to show which numbers it has given out.
+        shard.state.setSuperblock(pastLostCounts(shard.superblock, used.highestOf(shard.number)));
+        applyOffline(shard.state, { type: "mend", items: [item] });
+        const made = shard.state.dirent(item.parent, item.name);
+        if (made !== null) tree.markSeen(made.ino);
+        await shard.save();
+      },
+    },
+    systemClock().wallTime(),
+  );
+  if (folder === null) throw new CfsError("NO_SPACE", "the folder for files without a name cannot be made in /lost+found");
+  return folder;
 }
 
 /** Returns the number of whole live files. */
@@ -89,10 +112,13 @@ export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: 
   );
   const tree = new TreeRemains(states);
   await tree.walk(visitorOf(tree));
-  await tree.walkNameless(visitorOf(tree), ({ ino, kind }) => {
-    setName(rootInode, nameOfLost(ino), { ino, kind });
-    report({ kind: "nameless", path: `/${nameOfLost(ino)}`, reason: "its place in the tree is lost" });
-    return `/${nameOfLost(ino)}`;
+  let folder: LostFolder | null = null;
+  await tree.walkNameless(visitorOf(tree), async ({ ino, kind }) => {
+    folder ??= await newFolder(parts, tree);
+    const path = `${folder.path}/${nameOfLost(ino)}`;
+    setName(folder.ino, nameOfLost(ino), { ino, kind });
+    report({ kind: "nameless", path, reason: "its place in the tree is lost" });
+    return path;
   });
   beginPhase(job, "snapshots", 0);
   for (const { name, cut, root, path } of snapshots) {

@@ -136,9 +136,9 @@ export async function draftRepair(parts: PlanParts): Promise<Draft> {
   const data = new LostData(new Set(tables.drives.flatMap(({ index, state }) => (state === "ok" ? index : []))));
   if (bucket !== null) await data.useBucket(bucket, shards, shardsFromBucket, job);
   const used = new UsedCounts(shards.map(({ superblock }) => superblock));
-  const { fileCount } = await mendTree({ ...parts, shards, data, used });
   // A new directory must never get the number of a lost one that a tenant or a quota still names.
   for (const root of (await treeTableOf(first.state)).keys()) used.note(root);
+  const { fileCount } = await mendTree({ ...parts, shards, data, used });
   const indexes: number[] = [];
   for (const shard of shards)
     indexes.push(await shard.seal(Math.max(0, ...offersFor(shard.number).map(({ facts }) => facts.index)), used.highestOf(shard.number)));

@@ -87,6 +87,12 @@ export class TreeRemains {
     return [page, (count % bitsPerPage) >> 3, 1 << (count % 8)];
   }
 
+  /** It does not count as nameless from now on. */
+  markSeen(ino: InodeNumber): void {
+    const [page, at, bit] = this.#bitOf(ino);
+    page[at] = (page[at] as number) | bit;
+  }
+
   #isSeen(ino: InodeNumber): boolean {
     const [page, at, bit] = this.#bitOf(ino);
     return ((page[at] as number) & bit) !== 0;
@@ -99,8 +105,7 @@ export class TreeRemains {
       if (name !== undefined && nameError(name.name) !== null) return visitor.lost(path, "this is no valid name", name);
       if (inode.kind === "directory" && this.#isSeen(ino)) return visitor.lost(path, "the directory has another name too", name);
       if (!(await visitor.enter(inode, path))) return;
-      const [page, at, bit] = this.#bitOf(ino);
-      page[at] = (page[at] as number) | bit;
+      this.markSeen(ino);
       if (inode.kind !== "directory") return;
       const list = async (cookie: number, limit: number): Promise<Listed<NamedDirent>> => {
         const { entries, isEnd } = await listDirectoryAt(this.stateOf(ino), this.cut, ino, cookie, limit);
@@ -115,13 +120,13 @@ export class TreeRemains {
   }
 
   /** Walks all that earlier walks have not reached. `pathOf` names each top. */
-  async walkNameless(visitor: TreeVisitor, pathOf: (inode: Inode) => string): Promise<void> {
+  async walkNameless(visitor: TreeVisitor, pathOf: (inode: Inode) => string | Promise<string>): Promise<void> {
     // Directories go first, because they have the names of most files.
     for (const wantsDirectories of [true, false]) {
       const visit = async (ino: InodeNumber): Promise<void> => {
         const inode = this.inode(ino);
         if (inode === null || inode.nlink === 0 || (inode.kind === "directory") !== wantsDirectories) return;
-        for (const top of await this.#unseenAbove(inode)) if (!this.#isSeen(top.ino)) await this.walk(visitor, top.ino, pathOf(top));
+        for (const top of await this.#unseenAbove(inode)) if (!this.#isSeen(top.ino)) await this.walk(visitor, top.ino, await pathOf(top));
       };
       for (const [shard, state] of this.#states.entries()) {
         if (state === undefined) continue;

@@ -31,9 +31,19 @@ interface Overview {
   readonly damage: { readonly problems: readonly RepairProblem[] };
 }
 
+interface Leases {
+  /** No mount caches or changes these inodes while `work` runs. */
+  during(inos: readonly InodeNumber[], work: () => Promise<void>): Promise<void>;
+}
+
 export interface FsckParts {
   readonly engine: CheckedFiles &
-    ScreeningParts["engine"] & { readonly overview: Overview; readonly budget: Budget; readonly comparer: Pick<Comparer, "compareAll"> };
+    ScreeningParts["engine"] & {
+      readonly overview: Overview;
+      readonly budget: Budget;
+      readonly comparer: Pick<Comparer, "compareAll">;
+      readonly keep: { readonly leases: Leases };
+    };
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -121,7 +131,7 @@ class FsckRun {
       if (!this.#isRepair || [mendsIn([]), mendsIn(before)].includes(mendsIn(problems))) return;
       if (problems.some(isPartial) ? round >= fullRoundsMax : roundsLeft-- === 0) return;
       if (round === 0 && !(await this.#areLeadersRight(signal))) return;
-      await mendProblems(engine, problems, signal);
+      await mendProblems(this.#parts, problems, signal);
       before = problems;
     }
   }
