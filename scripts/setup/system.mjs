@@ -93,6 +93,7 @@ const needs = [
   { apt: "krb5-admin-server", for: "test", isService: true, found: () => onPath("kadmin.local") },
   { apt: "krb5-user", for: "test", found: () => onPath("kinit") },
   { apt: "libnfs-dev", for: "test", found: () => hasLibrary("libnfs.so") },
+  { apt: "libnfs-utils", for: "test", found: () => onPath("nfs-cat") },
   { apt: "samba", for: "test", isService: true, units: ["smbd", "nmbd", "samba-ad-dc"], found: () => onPath("smbd") },
   { apt: "samba-vfs-modules", for: "test", found: () => hasLibrary("samba/vfs/acl_xattr.so") },
   { apt: "samba-testsuite", for: "test", found: () => onPath("smbtorture") },
