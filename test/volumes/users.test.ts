@@ -1,6 +1,9 @@
 /** Which users of its machine a gateway without TLS serves. Needs root. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { chmodSync } from "node:fs";
-import { expect, test } from "vitest";
+import { freePort } from "@cfs/testkit";
+import { expect, onTestFinished, test } from "vitest";
 import { MiB, Site } from "./site.ts";
 
 const [friend, stranger] = [2, 65_534];
@@ -23,4 +26,16 @@ test.skipIf(process.geteuid?.() !== 0)("each listener serves the users of --allo
     const { code, stdout, stderr } = await runAs(stranger);
     expect([code === 0, stdout.includes("secret"), stdout + stderr]).toEqual([false, false, expect.stringContaining("--allow-user")]);
   }
+});
+
+test.skipIf(process.geteuid?.() !== 0)("a command asks the API of another user only with --server-user", async () => {
+  await using site = await Site.open("memory");
+  const port = await freePort();
+  const script = `http.createServer((_, response) => response.end('{"volumes":[]}')).listen(${port}, "127.0.0.1", console.log)`;
+  const other = spawn(process.execPath, ["-e", script], { uid: stranger, gid: stranger, cwd: "/", env: site.env });
+  onTestFinished(() => void other.kill());
+  await once(other.stdout, "data");
+  const list = ["volume", "list", "--api", String(port)];
+  await expect(site.must("cfs", ...list)).rejects.toThrow(`--server-user ${stranger}`);
+  await site.must("cfs", ...list, "--server-user", String(stranger));
 });

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { lstatSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
-import { connect } from "node:net";
+import { connect, Socket } from "node:net";
 import type { Server } from "node:net";
 import { json } from "node:stream/consumers";
 
@@ -45,9 +45,9 @@ export async function listenOn(server: Server, endpoint: Endpoint): Promise<void
 }
 
 /** A GET, or a POST if there is a body. It returns the JSON of the answer, whatever its status. */
-export async function askJson(endpoint: Endpoint, path: string, signal: AbortSignal, body?: object): Promise<unknown> {
-  const target = "path" in endpoint ? { socketPath: endpoint.path } : endpoint;
-  const sent = request({ ...target, path, signal, agent: false, method: body === undefined ? "GET" : "POST" });
+export async function askJson(to: Endpoint | Socket, path: string, signal: AbortSignal, body?: object): Promise<unknown> {
+  const target = to instanceof Socket ? { createConnection: () => to } : { agent: false, ...("path" in to ? { socketPath: to.path } : to) };
+  const sent = request({ ...target, path, signal, method: body === undefined ? "GET" : "POST" });
   const [response] = (await once(sent.end(body === undefined ? undefined : JSON.stringify(body)), "response")) as [IncomingMessage];
   return json(response);
 }

@@ -12,7 +12,7 @@ export { askJson, isListening, isNobodyThere, listenOn } from "./control-socket.
 export type { Endpoint } from "./control-socket.ts";
 export { limits } from "./limits.ts";
 export { RpcServer } from "./rpc-server.ts";
-export { acceptFirstServer, acceptServerUsers } from "./server-users.ts";
+export { acceptFirstServer, acceptServerUsers, mustAcceptServer } from "./server-users.ts";
 export type { Route } from "./rpc-server.ts";
 export { addressOf, streamServices } from "./transport.ts";
 export type {

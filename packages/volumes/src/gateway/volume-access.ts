@@ -1,10 +1,12 @@
 /** How `cfs volume` reaches volumes: by itself, or through the API of the gateway that has them. */
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { askJson } from "@cfs/rpc";
+import { askJson, mustAcceptServer } from "@cfs/rpc";
 import { volumeVerbs } from "../api/verbs.ts";
 import type { CallVerb, Failure } from "../api/verbs.ts";
 import type { StoreChoice } from "./backends.ts";
@@ -15,13 +17,30 @@ import { openWhenFree } from "./open-when-free.ts";
 import { socketOf } from "./volume-directory.ts";
 import type { DirectoryChoice } from "./volume-directory.ts";
 
-function throughApi(endpoint: Endpoint, signal: AbortSignal): CallVerb {
+/** Each user can listen on a free port, and would then get the images of an import. */
+async function askAccepted(endpoint: Endpoint, path: string, signal: AbortSignal, fields?: object): Promise<unknown> {
+  const socket = connect(endpoint);
+  try {
+    await once(socket, "connect", { signal });
+    // An error meanwhile also ends the request.
+    await mustAcceptServer(
+      socket.on("error", () => socket.destroy()),
+      endpointText(endpoint),
+    );
+    return await askJson(socket, path, signal, fields);
+  } finally {
+    socket.destroy();
+  }
+}
+
+function throughApi(ask: typeof askAccepted, endpoint: Endpoint, signal: AbortSignal): CallVerb {
   return async (verb, fields) => {
     let result: Partial<Failure>;
     try {
-      result = (await askJson(endpoint, `/v1/${verb}`, signal, fields)) as Partial<Failure>;
+      result = (await ask(endpoint, `/v1/${verb}`, signal, fields)) as Partial<Failure>;
     } catch (cause) {
       signal.throwIfAborted();
+      if (cause instanceof CfsError) throw cause;
       throw new CfsError(
         "UNREACHABLE",
         `the API of the gateway at ${endpointText(endpoint)} does not answer (${(cause as Error).message})`,
@@ -43,9 +62,9 @@ export async function reachVolumes(
   choice: StoreChoice | { readonly api: Endpoint },
   signal: AbortSignal,
 ): Promise<CallVerb> {
-  if ("api" in choice) return throughApi(choice.api, signal);
+  if ("api" in choice) return throughApi(askAccepted, choice.api, signal);
   const volumes = await openWhenFree(stack, logger, choice, signal);
-  if (volumes instanceof Error) return throughApi(socketOf((choice as DirectoryChoice).directory, "api"), signal);
+  if (volumes instanceof Error) return throughApi(askJson, socketOf((choice as DirectoryChoice).directory, "api"), signal);
   let socket: Endpoint | null = null;
   const call = volumeVerbs(volumes, (exportName) => nbdUri(socket as Endpoint, exportName));
   return async (verb, fields) => {
