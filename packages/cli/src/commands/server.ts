@@ -43,7 +43,7 @@ import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { startMaybeUnattended, type UnattendedFlags } from "../server/unattended-start.ts";
 import { configuredInstances } from "../setup/config-files.ts";
-import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
+import { hasChosenPlace, keyAdvice, keyFileOf, keyForNewTier, keySavedAdvice, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import type { BucketFlags } from "../tier/tier-key.ts";
 import { mustBeFinished } from "../upgrade/unfinished-mark.ts";
 import { newCommand } from "./command.ts";
@@ -281,7 +281,7 @@ export async function runServerStart(
     const what = node === 1 ? "cfs serves" : `node ${node} of a cluster runs`;
     ui.print(`${what} on ${address} with ${driveCount} drive${driveCount === 1 ? "" : "s"}${missing}${metrics}`);
     if (gateway !== null) printHosted(ui, gateway, dashboard, server.address);
-    if (server.hasNewTier) ui.printLines(keyAdvice(keyFile));
+    if (server.hasNewTier) ui.printLines([...keyAdvice(keyFile), ...(options.tier?.isKeySaved === true ? [] : [keySavedAdvice])]);
     if (tokens === null) return;
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
     ui.print(`  cfs mount --token ${tokens.clientToken} DIR`);
@@ -333,7 +333,7 @@ async function runWithS3(given: FlagsWithS3, kind: "init" | "start", ui: Ui): Pr
   const [options, extras] = hosted === null ? [asked, {}] : await prepareHosted(asked, hosted, flags.data !== undefined, ui);
   if (url === undefined) return runServerStart(options, ui, { ...flags, ...extras });
   const keyFile = keyFileOf(url, flags);
-  const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile) };
+  const tier = { url, endpoint: flags.s3Endpoint ?? "", key: () => keyForNewTier(keyFile), isKeySaved: hasChosenPlace(flags) };
   return runServerStart({ ...options, tier }, ui, { ...flags, ...extras, keyFile });
 }
 
