@@ -1,20 +1,27 @@
-/** Needs root and FUSE. A second user of the machine tries each row of openings.ts. */
+/** Needs root, FUSE and Samba. A second user of the machine tries each row of openings.ts. */
 import type { ChildProcess } from "node:child_process";
 import { chmodSync, existsSync, globSync, mkdirSync, readlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { whyNoMounts } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { whyNoSamba } from "../smb/site.ts";
 import { gossip, places, secret, sockets } from "./openings.ts";
 import type { Socket } from "./openings.ts";
 import { cfs, SharedMachine } from "./shared-machine.ts";
 
-const why = whyNoMounts();
+const why = whyNoSamba();
 if (why !== null) console.warn(`skipped: ${why}`);
 
 const user = 4713;
 const checkout = resolve(import.meta.dirname, "../..");
 let machine: SharedMachine;
-let secondServer: ChildProcess;
+let secondServer: ChildProcess, agent: ChildProcess;
+
+/** Starts an agent as the Python library does, but with a socket that all users can reach. */
+const asLibrary = `import os, socket, sys
+listener, own = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
+listener.bind("agent.sock"); os.chmod("agent.sock", 0o777); listener.listen(); own.connect("agent.sock")
+assert listener.fileno() == 3
+listener.set_inheritable(True); own.set_inheritable(True); print(flush=True); os.execv(sys.argv[1], sys.argv[1:])`;
 
 const start = (...words: readonly string[]): Promise<ChildProcess> => machine.start(0, cfs(...words));
 const must = (...words: readonly string[]): Promise<string> => machine.must(0, cfs(...words));
@@ -37,9 +44,9 @@ async function startMount(): Promise<void> {
   keepSecretIn(mnt);
   mkdirSync(join(mnt, "shared"));
   chmodSync(join(mnt, "shared"), 0o1777);
-  // Metrics have a line for each quota.
-  mkdirSync(join(mnt, "private", `${secret}-project`));
-  await must("admin", "quota", "set", `/private/${secret}-project`, "--bytes", "1G");
+  // Metrics have lines for each cache directory.
+  mkdirSync(join(mnt, "private", `${secret}-cache`));
+  await must("admin", "cache", "set", `/private/${secret}-cache`, "--ttl", "1h");
 }
 
 async function startPool(): Promise<void> {
@@ -53,6 +60,12 @@ async function startPool(): Promise<void> {
 async function startGateways(): Promise<void> {
   const csi = machine.folder("csi");
   await start("gateway", "s3", "--listen", "127.0.0.1:9001");
+  await start("gateway", "nfs");
+  await start("gateway", "nbd", "--api", "127.0.0.1:10810");
+  await start("conduit");
+  const samba = cfs("gateway", "smb", "/", "--state", machine.folder("smb/state"));
+  await machine.start(0, ["env", `CFS_SMB_RUN_DIR=${machine.folder("smb/run")}`, ...samba]);
+  agent = await machine.start(0, ["python3", "-c", asLibrary, ...cfs("agent", "--socket", "agent.sock")]);
   await start("csi", "controller", "--endpoint", join(csi, "controller.sock"));
   await start("csi", "keeper", "--state-dir", csi);
   await start("csi", "node", "--endpoint", join(csi, "node.sock"), "--node-id", "n1", "--state-dir", csi);
@@ -78,7 +91,11 @@ describe.skipIf(why !== null)("a second user of the machine", () => {
     machine.folder("drive-of-user", user);
     await Promise.all([startServers().then(() => Promise.all([startMount(), startGateways()])), startPool()]);
   }, 400_000);
-  afterAll(() => machine[Symbol.asyncDispose]());
+  afterAll(async () => {
+    // It would wait for its own connection.
+    agent?.kill("SIGKILL");
+    await machine[Symbol.asyncDispose]();
+  });
 
   test("finds no socket that the table lacks, and the table has no other", async () => {
     const lines = (await machine.must(0, ["ss", "--no-header", "--listening", "--numeric", "--query=tcp,udp,unix"])).trim().split("\n");
