@@ -38,7 +38,7 @@ const dataTests = [
   "test/crash/{answered,crash,damaged-drives}.test.ts",
   "test/cluster/{synced-writes,power-cut}.test.ts",
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
-  "test/drives/raw-devices.test.ts",
+  "test/drives/{lasting-damage,raw-devices}.test.ts",
   "test/nfs/reclaims.test.ts",
   "test/origin/write-order.test.ts",
   "test/rescue/damaged-state.test.ts",
