@@ -49,6 +49,7 @@ test.skipIf(why !== null)("a mistake gives a clear error and changes nothing", (
       await fails(repair, "check the credentials");
     };
     await Promise.all([fails([...repair, "--take-over"], "still runs"), others()]);
+    vi.stubEnv("AWS_ACCESS_KEY_ID", "S3RVER");
     await bed.first.end("SIGKILL");
     expect(await bed.cluster.cfs(repair), "a cluster that is switched off keeps its bucket").toMatchObject({
       code: 2,
