@@ -36,7 +36,7 @@ async function measure(name: string, pids: number[], work: () => unknown): Promi
 }
 
 async function byLibrary(name: string, isCached: boolean, work: (fs: FileSystem) => unknown): Promise<void> {
-  await using fs = await connect({ ...options, cache: isCached ? cache : undefined });
+  await using fs = await connect({ ...options, writeBehind: true, cache: isCached ? cache : undefined });
   await measure(`library: ${name}`, [], () => work(fs));
 }
 

@@ -16,6 +16,8 @@ export interface ConnectOptions {
   /** What `cfs admin client list` shows, up to 200 bytes. */
   readonly name?: string | undefined;
   readonly readOnly?: boolean | undefined;
+  /** Changes and closes resolve before the servers have them, so `sync` before the process ends. */
+  readonly writeBehind?: boolean | undefined;
   /** Default: that of the process when it connects. */
   readonly umask?: number | undefined;
   /** A cache of file data on a local disk. Mounts and programs of one user can share it. */
@@ -194,7 +196,7 @@ export interface FileHandle extends AsyncDisposable {
   utimes(atime: TimeLike, mtime: TimeLike): Promise<void>;
   sync(): Promise<void>;
   datasync(): Promise<void>;
-  /** It reports errors of earlier writes that are known by now. Only `sync` waits for all. */
+  /** Waits until the writes are durable, and reports their errors. See `writeBehind`. */
   close(): Promise<void>;
 }
 

@@ -49,7 +49,7 @@ export function attributeCalls(calls: Calls): Pick<NodeCalls, AttributeCall> {
           : look();
       })) as NodeCalls["stat"];
   const change = (syscall: string, path: Path, follows: boolean, wanted: AttributeChange): Promise<void> =>
-    calls.at(syscall, path, async (walk, bytes) => changeAttributes(calls, (await walk.find(bytes, follows)).attributes.ino, wanted));
+    calls.changeAt(syscall, path, async (walk, bytes) => changeAttributes(calls, (await walk.find(bytes, follows)).attributes.ino, wanted));
   return {
     stat: stat("stat", true),
     lstat: stat("lstat", false),

@@ -7,7 +7,7 @@
  */
 import { setImmediate } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
-import type { Awaitable, Caller, Vfs } from "@cfs/vfs";
+import type { Awaitable, CachedVfs, Caller, Vfs } from "@cfs/vfs";
 import type { Path } from "./api.ts";
 import { pathBytes } from "./arguments.ts";
 import { hasCode, nodeError } from "./node-errors.ts";
@@ -20,6 +20,8 @@ export interface CallsParts {
   readonly caller: Caller;
   readonly umask: number;
   readonly checkLeases: () => void;
+  /** Changes wait for their commit there. Null with the option `writeBehind`. */
+  readonly live: Pick<CachedVfs, "swaps" | "whenDurable"> | null;
 }
 
 const turnMs = 2;
@@ -40,6 +42,7 @@ export class Calls {
   readonly caller: Caller;
   readonly umask: number;
   readonly #checkLeases: () => void;
+  readonly #live: CallsParts["live"];
   readonly #gate: Gate;
 
   constructor(parts: CallsParts, gate: Gate = new Gate()) {
@@ -47,12 +50,17 @@ export class Calls {
     this.caller = parts.caller;
     this.umask = parts.umask;
     this.#checkLeases = parts.checkLeases;
+    this.#live = parts.live;
     this.#gate = gate;
   }
 
   /** The same connection for another user. */
   as(caller: Caller): Calls {
-    return new Calls({ vfs: this.vfs, caller, umask: this.umask, checkLeases: this.#checkLeases }, this.#gate);
+    return new Calls({ vfs: this.vfs, caller, umask: this.umask, checkLeases: this.#checkLeases, live: this.#live }, this.#gate);
+  }
+
+  get waitsForCommits(): boolean {
+    return this.#live !== null;
   }
 
   get ending(): AbortSignal {
@@ -80,6 +88,23 @@ export class Calls {
     }
   }
 
+  /**
+   * As `run`, but it resolves when the servers have the changes: the process may end right then.
+   * A server does not name the call whose change it rejects, so all fail that are under way.
+   */
+  change<Result>(subject: Subject, work: () => Awaitable<Result>): Promise<Result> {
+    const live = this.#live;
+    if (live === null) return this.run(subject, work);
+    return this.run(subject, async () => {
+      const { fromNow, newestError } = live.swaps;
+      const result = await work();
+      await live.whenDurable(fromNow);
+      const error = live.swaps.newestError;
+      if (error === null || error === newestError) return result;
+      throw new CfsError("IO", `the change may not have been stored: ${error.text}`);
+    });
+  }
+
   /** As a kernel, it walks again if another client has just removed what the walk had found. */
   async walk<Result>(work: (walk: PathWalk) => Awaitable<Result>): Promise<Result> {
     for (let count = 1; ; count++) {
@@ -95,9 +120,14 @@ export class Calls {
     }
   }
 
-  /** A whole call that has one path, and makes at most one change. */
+  /** A whole call that has one path, and changes nothing. */
   at<Result>(syscall: string, path: Path, work: (walk: PathWalk, bytes: string) => Awaitable<Result>): Promise<Result> {
     return this.run([syscall, path], () => this.walk((walk) => work(walk, pathBytes(path))));
+  }
+
+  /** A whole call that has one path, and makes one change. */
+  changeAt(syscall: string, path: Path, work: (walk: PathWalk, bytes: string) => Awaitable<void>): Promise<void> {
+    return this.change([syscall, path], () => this.walk((walk) => work(walk, pathBytes(path))));
   }
 
   /** Resolves when the calls under way have ended. */

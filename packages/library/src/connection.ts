@@ -23,7 +23,7 @@ export interface Connection {
   readonly close: () => Promise<void>;
 }
 
-const optionNames: readonly string[] = ["server", "token", "home", "name", "readOnly", "umask", "cache", "log"];
+const optionNames: readonly string[] = ["server", "token", "home", "name", "readOnly", "writeBehind", "umask", "cache", "log"];
 const cacheBytesMin = 16 << 20;
 const cacheBytesMax = 100 * 2 ** 40;
 
@@ -76,13 +76,15 @@ export async function openConnection(options: ConnectOptions): Promise<Connectio
   const unknown = Object.keys(options).find((name) => !optionNames.includes(name));
   if (unknown !== undefined) throw argumentError("ERR_INVALID_ARG_VALUE", "options", `among ${optionNames.join(", ")}`, unknown);
   const umask = integerOf("umask", options.umask ?? ownUmask(), 0, 0o777);
+  const isWriteBehind = switchOf("writeBehind", options.writeBehind);
   try {
     await using stack = new AsyncDisposableStack();
     const connected = stack.adopt(await openSession(options), (opened) => opened.close());
     const { vfs: live, remote } = connected;
     const browsing = new BrowsingVfs(live, new SnapshotFiles(remote, systemClock(), live, connected.snapshotOptions));
     const vfs = await subtreeVfs(browsing, "/", live.root, "/");
-    const calls = new Calls({ vfs, caller: ownCaller(connected.ids), umask, checkLeases: () => remote.checkLeases() });
+    const checkLeases = (): void => remote.checkLeases();
+    const calls = new Calls({ vfs, caller: ownCaller(connected.ids), umask, checkLeases, live: isWriteBehind ? null : live });
     const held = stack.move();
     let closing: Promise<void> | undefined;
     const end = async (): Promise<void> => {

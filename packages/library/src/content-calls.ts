@@ -12,7 +12,7 @@ import { openFile } from "./open-file.ts";
 import type { OpenFile } from "./open-file.ts";
 import { readStream, writeStream } from "./streams.ts";
 
-const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_CREAT, O_EXCL, O_RDONLY, O_WRONLY } = constants;
+const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_CREAT, O_EXCL, O_RDONLY, O_TRUNC, O_WRONLY } = constants;
 const sharedBytesMax = 1 << 30;
 const copiedBytesMax = 8 << 20;
 
@@ -49,10 +49,15 @@ async function copyFile(calls: Calls, source: string, target: string, how: numbe
 type ContentCall = "open" | "readFile" | "writeFile" | "appendFile" | "createReadStream" | "createWriteStream" | "copyFile" | "truncate";
 
 export function contentCalls(calls: Calls): Pick<NodeCalls, ContentCall> {
-  const open: NodeCalls["open"] = (path, flags, mode) =>
-    calls.run(["open", path], async () =>
-      fileHandleOf(calls, await openFile(calls, pathBytes(path), flagsOf(flags ?? "r"), modeOf(mode ?? 0o666))),
-    );
+  // A stream confirms nothing before its end.
+  const opener =
+    (isForStream: boolean): NodeCalls["open"] =>
+    (path, flags, mode) =>
+      calls.run(["open", path], async () => {
+        const file = await openFile(calls, pathBytes(path), flagsOf(flags ?? "r"), modeOf(mode ?? 0o666));
+        return fileHandleOf(calls, isForStream || (file.flags & (O_CREAT | O_TRUNC)) === 0 ? file : await file.committed());
+      });
+  const openStream = opener(true);
   const withFile = <Result>(
     syscall: string,
     path: Path,
@@ -73,15 +78,16 @@ export function contentCalls(calls: Calls): Pick<NodeCalls, ContentCall> {
       await withFile("write", path, { ...options, flag: options.flag ?? flag }, (file) => new FileCursor(file).writeAll(chunks, options));
     };
   return {
-    open,
+    open: opener(false),
     readFile: (async (path: Path, given?: WriteFileOptions) => {
       const options = optionsOf(given);
       return withFile("read", path, options, (file) => new FileCursor(file).readRest(options));
     }) as NodeCalls["readFile"],
     writeFile: writer("w"),
     appendFile: writer("a"),
-    createReadStream: (path, options) => readStream(pathText(path), (flags, mode) => open(path, flags, mode), options),
-    createWriteStream: (path, options) => writeStream(pathText(path), (flags, mode) => open(path, flags, mode), options),
+    createReadStream: (path, options) => readStream(pathText(path), (flags, mode) => openStream(path, flags, mode), options),
+    createWriteStream: (path, options) =>
+      writeStream(pathText(path), (flags, mode) => openStream(path, flags, mode), calls.waitsForCommits, options),
     copyFile: (source, target, mode) =>
       calls.run(["copyfile", source, target], () =>
         copyFile(calls, pathBytes(source), pathBytes(target), integerOf("mode", mode ?? 0, 0, 7)),

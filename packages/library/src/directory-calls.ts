@@ -211,6 +211,6 @@ export function directoryCalls(calls: Calls): Pick<FileSystem, "readdir" | "open
     readdir: (async (path: Path, options?: ListOptions) => readdir(calls, path, optionsOf(options))) as FileSystem["readdir"],
     opendir: (async (path: Path, options?: ListOptions) => opendir(calls, path, optionsOf(options))) as FileSystem["opendir"],
     list: ((path: Path, options?: ListOptions) => list(calls, () => openDirectory(calls, path), path, options)) as FileSystem["list"],
-    rm: (path, options) => calls.run(["rm", path], () => remove(calls, path, options ?? {})),
+    rm: (path, options) => calls.change(["rm", path], () => remove(calls, path, options ?? {})),
   };
 }

@@ -87,7 +87,7 @@ function transfers(queue: HandleQueue, cursor: FileCursor): Pick<FileHandle, "re
 export function fileHandleOf(calls: Calls, file: OpenFile): FileHandle {
   const [queue, cursor] = [new HandleQueue(calls), new FileCursor(file)];
   const change = (syscall: string, wanted: () => AttributeChange): Promise<void> =>
-    queue.run(syscall, async () => changeAttributes(calls, file.ino, wanted()));
+    queue.run(syscall, async () => changeAttributes(calls, file.ino, wanted()).then(() => file.commit()));
   const writeFile: FileHandle["writeFile"] = (data, options) =>
     queue.run("write", () => cursor.writeAll(chunksOf(data), optionsOf<WriteFileOptions>(options)));
   const handle: FileHandle = {
@@ -96,7 +96,7 @@ export function fileHandleOf(calls: Calls, file: OpenFile): FileHandle {
     writeFile,
     appendFile: writeFile,
     createReadStream: (options) => readStream("", () => Promise.resolve(handle), options),
-    createWriteStream: (options) => writeStream("", () => Promise.resolve(handle), options),
+    createWriteStream: (options) => writeStream("", () => Promise.resolve(handle), calls.waitsForCommits, options),
     stat: ((options?: Abortable & { bigint?: boolean }) =>
       queue.run("fstat", async () => {
         checkAborted(options?.signal);

@@ -1,5 +1,6 @@
 /** What the comparison with `node:fs` cannot show. */
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { constants } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -7,7 +8,7 @@ import { promisify } from "node:util";
 import { CfsError, errnoByCode } from "@cfs/core";
 import { MemoryServer } from "@cfs/testkit";
 import { expect, test, vi } from "vitest";
-import type { FileError, Outcome } from "./api.ts";
+import type { FileError, FileHandle, Outcome } from "./api.ts";
 import { connect } from "./index.ts";
 import { MemoryBed } from "./testing/memory-bed.ts";
 
@@ -187,4 +188,45 @@ test("each other option of node:fs has its effect, or is refused", async () => {
   vi.spyOn(bed.vfs, "removeDirectory").mockRejectedValueOnce(new CfsError("BUSY", "in use"));
   await fs.rm("/a", { recursive: true, maxRetries: 1, retryDelay: 0 });
   expect(await codeOf(fs.stat("/a"))).toBe("ENOENT");
+});
+
+test("a close and a change of names resolve only when the server has them", async () => {
+  const server = new MemoryServer({ isDurableAtOnce: false });
+  using _commits = setInterval(() => server.makeDurable(), 1);
+  await using bed = new MemoryBed(server);
+  const { fs } = bed;
+  let handle: FileHandle;
+  const steps: Record<string, () => Promise<unknown>> = {
+    mkdir: () => fs.mkdir("/a/b", { recursive: true }),
+    mkdtemp: () => fs.mkdtemp("/a/"),
+    writeFile: () => fs.writeFile("/file", "text"),
+    appendFile: () => fs.appendFile("/file", "more"),
+    copyFile: () => fs.copyFile("/file", "/a/copy"),
+    truncate: () => fs.truncate("/file", 1),
+    chmod: () => fs.chmod("/file", 0o600),
+    rename: () => fs.rename("/file", "/moved"),
+    link: () => fs.link("/moved", "/link"),
+    symlink: () => fs.symlink("moved", "/symlink"),
+    unlink: () => fs.unlink("/link"),
+    open: async () => (handle = await fs.open("/opened", "wx")),
+    close: () => handle.write("text").then(() => handle.close()),
+    finish: () => once(fs.createWriteStream("/stream").end("text"), "finish"),
+    rmdir: () => fs.rmdir("/a/b"),
+    rm: () => fs.rm("/a", { recursive: true }),
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    await step();
+    expect(bed.vfs.holdings.undurableBytes, name).toBe(0);
+  }
+});
+
+test.each([false, true])("concurrent calls share one commit, and with writeBehind (%s) they need none", async (isWriteBehind) => {
+  const server = new MemoryServer({ isDurableAtOnce: false });
+  await using bed = new MemoryBed(server, 0o022, isWriteBehind);
+  const written = Promise.all(["a", "b", "c"].map((name) => bed.fs.writeFile(name, name)));
+  if (isWriteBehind) await written;
+  await expect.poll(() => bed.fs.readFile("c", "utf8").catch(() => "")).toBe("c");
+  server.makeDurable();
+  await written;
+  await vi.waitFor(() => (server.makeDurable(), expect(bed.vfs.holdings.undurableBytes).toBe(0)));
 });

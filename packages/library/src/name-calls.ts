@@ -82,20 +82,20 @@ export function nameCalls(calls: Calls): Pick<NodeCalls, NameCall> {
   const ofTwo =
     (syscall: string, work: typeof link): NodeCalls["link"] =>
     (source, target) =>
-      calls.run([syscall, source, target], () => calls.walk((walk) => work(calls, walk, pathBytes(source), pathBytes(target))));
+      calls.change([syscall, source, target], () => calls.walk((walk) => work(calls, walk, pathBytes(source), pathBytes(target))));
   const naming = (syscall: string, work: (walk: PathWalk, path: string) => Promise<string>): NodeCalls["readlink"] =>
     (async (path: Path, options?: { encoding?: "buffer" }) =>
       encoded(await calls.at(syscall, path, work), optionsOf(options).encoding)) as NodeCalls["readlink"];
   return {
     mkdir: (path, given) =>
-      calls.run(["mkdir", path], async () => {
+      calls.change(["mkdir", path], async () => {
         const options = typeof given === "object" ? optionsOf(given) : { mode: given, recursive: false };
         const [bytes, mode] = [pathBytes(path), modeOf(options.mode ?? 0o777)];
         const first = await (switchOf("recursive", options.recursive) ? makeWithParents : make)(calls, bytes, mode);
         return typeof first === "string" ? Buffer.from(first, "latin1").toString() : undefined;
       }),
     mkdtemp: (async (prefix: Path, options?: { encoding?: "buffer" }) => {
-      return calls.run(["mkdtemp", `${pathText(prefix)}XXXXXX`], async () => {
+      return calls.change(["mkdtemp", `${pathText(prefix)}XXXXXX`], async () => {
         const [start, { encoding }] = [prefix.length === 0 ? "" : pathBytes(prefix), optionsOf(options)];
         for (;;) {
           const bytes = start + randomBytes(6).toString("base64").replaceAll(/\W/g, "0").slice(0, 6);
@@ -104,7 +104,7 @@ export function nameCalls(calls: Calls): Pick<NodeCalls, NameCall> {
       });
     }) as NodeCalls["mkdtemp"],
     rmdir: (path, options?: { recursive?: boolean }) =>
-      calls.at("rmdir", path, async (walk, bytes) => {
+      calls.changeAt("rmdir", path, async (walk, bytes) => {
         try {
           await removeDirectory(calls, await walk.place(bytes));
         } catch (reason) {
@@ -113,11 +113,11 @@ export function nameCalls(calls: Calls): Pick<NodeCalls, NameCall> {
           throw argumentError("ERR_INVALID_ARG_VALUE", "recursive", "left out; rm has it", options.recursive);
         }
       }),
-    unlink: (path) => calls.at("unlink", path, async (walk, bytes) => unlink(calls, walk, await walk.place(bytes))),
+    unlink: (path) => calls.changeAt("unlink", path, async (walk, bytes) => unlink(calls, walk, await walk.place(bytes))),
     rename: ofTwo("rename", rename),
     link: ofTwo("link", link),
     symlink: (target, path) =>
-      calls.run(["symlink", target, path], () => make(calls, pathBytes(path), 0o777, Buffer.from(targetBytes(target), "latin1"))),
+      calls.change(["symlink", target, path], () => make(calls, pathBytes(path), 0o777, Buffer.from(targetBytes(target), "latin1"))),
     readlink: naming("readlink", async (walk, path) =>
       Buffer.from(await calls.vfs.readSymlink((await walk.find(path, false)).attributes.ino)).toString("latin1"),
     ),

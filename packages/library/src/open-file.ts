@@ -170,12 +170,30 @@ export class OpenFile {
     await (this.#isDirectory ? vfs.syncDirectory(this.handle) : vfs.sync(this.handle, false));
   }
 
+  /** The program may end as soon as its call has resolved. */
+  async commit(): Promise<void> {
+    if (this.#calls.waitsForCommits) await this.sync();
+  }
+
+  /** For a call that has made or truncated the file, and gives it to the program. */
+  async committed(): Promise<OpenFile> {
+    try {
+      await this.commit();
+      return this;
+    } catch (reason) {
+      await Promise.allSettled([this.close()]);
+      throw reason;
+    }
+  }
+
   async close(): Promise<void> {
     const { vfs } = this.#calls;
     if (this.#hasLookup) vfs.forget(this.ino, 1);
     if (this.#isDirectory) return vfs.releaseDirectory(this.handle);
     try {
-      if ((this.flags & writing) !== 0) await vfs.flush(this.handle, "0");
+      if ((this.flags & writing) === 0) return;
+      await vfs.flush(this.handle, "0");
+      await this.commit();
     } finally {
       await vfs.release(this.handle);
     }

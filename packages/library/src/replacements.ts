@@ -46,7 +46,7 @@ export function copyXattrs(fs: FileSystem, source: FileHandle, target: FileHandl
 /** As `rename`, but it fails with EEXIST if the target exists. */
 export function renameToNew(fs: FileSystem, source: Path, target: Path): Promise<void> {
   const calls = callsOf(fs);
-  return calls.run(["rename", source, target], () =>
+  return calls.change(["rename", source, target], () =>
     calls.walk((walk) => rename(calls, walk, pathBytes(source), pathBytes(target), renameNoReplace)),
   );
 }

@@ -55,6 +55,10 @@ export function readStream(path: string, open: Open, options?: ReadStreamOptions
   return createReadStream(path, { highWaterMark: 4 << 20, ...streamOptionsOf(options), fd: undefined, fs: systemCalls(open) as never });
 }
 
-export function writeStream(path: string, open: Open, options?: WriteStreamOptions): WriteStream {
-  return createWriteStream(path, { highWaterMark: 1 << 20, ...streamOptionsOf(options), fd: undefined, fs: systemCalls(open) as never });
+/** Programs end at the event "finish", which comes before the close. So that waits already. */
+export function writeStream(path: string, open: Open, waitsForCommit: boolean, options?: WriteStreamOptions): WriteStream {
+  let file: FileHandle;
+  const fs = systemCalls(async (flags, mode) => (file = await open(flags, mode))) as never;
+  const ending = waitsForCommit && { final: callbackify(() => file.sync()) };
+  return createWriteStream(path, { highWaterMark: 1 << 20, ...streamOptionsOf(options), ...ending, fd: undefined, fs });
 }

@@ -18,6 +18,8 @@ function connectOptionsOf({ server, token, cacheDir, cacheSize }: Settings, ui: 
   return {
     server,
     token,
+    // A call of Python can make several changes. The agent waits once for all of them.
+    writeBehind: true,
     name: `Python agent ${process.pid}`,
     cache: cacheOptionsOf({ cacheDir, cacheSize: cacheSize === undefined ? undefined : parseCacheSize(cacheSize) }, "cache_dir"),
     log(line) {

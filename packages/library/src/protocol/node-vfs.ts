@@ -67,6 +67,11 @@ class Nodes {
     return calls.run([syscall], () => calls.walk((walk) => work(calls, walk)));
   }
 
+  async change(syscall: string, user: User, work: (calls: Calls, walk: PathWalk) => Awaitable<void>): Promise<void> {
+    const calls = this.as(user);
+    return calls.change([syscall], () => calls.walk((walk) => work(calls, walk)));
+  }
+
   lookup(parent: VfsNode, name: FileName, user: User): Promise<VfsNode> {
     return this.run("lookup", user, async ({ vfs, caller, ending }) => {
       const { ino, kind } = (await vfs.lookup(this.ino(parent), nameOf(name), caller, "path")).attributes;
@@ -88,7 +93,8 @@ class Nodes {
         node === this.root
           ? (await vfs.getAttributes(rootInode)).attributes
           : walk.hold(await vfs.lookup(this.ino(node), "." as Name, caller));
-      return openFound(calls, walk, attributes, flagsOf(flags));
+      const file = await openFound(calls, walk, attributes, flagsOf(flags));
+      return (file.flags & constants.O_TRUNC) === 0 ? file : file.committed();
     });
   }
 }
@@ -98,14 +104,14 @@ export function nodeVfs(own: Calls, ids: IdRange | null, close: () => Promise<vo
   const [{ ino, root }, { vfs, umask }] = [nodes, own];
   const ask = <Result>(syscall: string, work: () => Awaitable<Result>): Promise<Result> => own.run([syscall], () => own.walk(work));
   const make = (syscall: string, parent: VfsNode, name: FileName, user: User, node: () => NewNode): Promise<void> =>
-    nodes.run(syscall, user, async ({ caller }, walk) => void walk.hold(await vfs.makeNode(ino(parent), nameOf(name), node(), caller)));
+    nodes.change(syscall, user, async ({ caller }, walk) => void walk.hold(await vfs.makeNode(ino(parent), nameOf(name), node(), caller)));
   return {
     root,
     lookup: (parent, name, user) => nodes.lookup(parent, name, user),
     stat: (node) => ask("stat", async () => statsOf((await vfs.getAttributes(ino(node))).attributes)),
     statfs: (node) => ask("statfs", async () => statFsOf(await vfs.statistics(ino(node)))),
     access: (node, mode, user) => nodes.run("access", user, ({ caller }) => vfs.access(ino(node), integerOf("mode", mode, 0, 7), caller)),
-    setAttributes: (node, wanted, user) => nodes.run("setattr", user, (calls) => changeAttributes(calls, ino(node), changeOf(wanted))),
+    setAttributes: (node, wanted, user) => nodes.change("setattr", user, (calls) => changeAttributes(calls, ino(node), changeOf(wanted))),
     list: (node, user) =>
       list(nodes.as(user), () => nodes.open(node, constants.O_DIRECTORY, user), undefined, { encoding: "buffer" }) as ReturnType<
         Vfs["list"]
@@ -113,9 +119,10 @@ export function nodeVfs(own: Calls, ids: IdRange | null, close: () => Promise<vo
     readlink: (node) => ask("readlink", async () => Buffer.from(await vfs.readSymlink(ino(node)))),
     open: async (node, flags, user) => fileHandleOf(nodes.as(user), await nodes.open(node, flags, user)),
     create: (parent, name, mode, user) =>
-      nodes.run("open", user, async (calls, walk) =>
-        fileHandleOf(calls, await createAt(calls, walk, placeIn(ino(parent), nameOf(name)), constants.O_RDWR, modeOf(mode))),
-      ),
+      nodes.run("open", user, async (calls, walk) => {
+        const file = await createAt(calls, walk, placeIn(ino(parent), nameOf(name)), constants.O_RDWR, modeOf(mode));
+        return fileHandleOf(calls, await file.committed());
+      }),
     mkdir: (parent, name, mode, user) =>
       make("mkdir", parent, name, user, () => ({ kind: "directory", mode: modeOf(mode) & 0o1777, umask, rdev: 0, target: null })),
     symlink: (parent, name, target, user) =>
@@ -127,16 +134,16 @@ export function nodeVfs(own: Calls, ids: IdRange | null, close: () => Promise<vo
         target: Buffer.from(pathBytes(target), "latin1"),
       })),
     link: (parent, name, node, user) =>
-      nodes.run("link", user, async (calls, walk) => {
+      nodes.change("link", user, async (calls, walk) => {
         const { attributes } = await vfs.getAttributes(ino(node), false);
         if (attributes.nlink === 0) throw new CfsError("NOT_FOUND", "the file was deleted");
         if (!(await mayLink(calls, attributes))) throw new CfsError("NOT_PERMITTED", "the file is another user's");
         walk.hold(await vfs.link(attributes.ino, ino(parent), nameOf(name), calls.caller));
       }),
-    unlink: (parent, name, user) => nodes.run("unlink", user, ({ caller }) => vfs.unlink(ino(parent), nameOf(name), caller)),
-    rmdir: (parent, name, user) => nodes.run("rmdir", user, ({ caller }) => vfs.removeDirectory(ino(parent), nameOf(name), caller)),
+    unlink: (parent, name, user) => nodes.change("unlink", user, ({ caller }) => vfs.unlink(ino(parent), nameOf(name), caller)),
+    rmdir: (parent, name, user) => nodes.change("rmdir", user, ({ caller }) => vfs.removeDirectory(ino(parent), nameOf(name), caller)),
     rename: (parent, name, newParent, newName, user) =>
-      nodes.run("rename", user, ({ caller }) => vfs.rename(ino(parent), nameOf(name), ino(newParent), nameOf(newName), 0, caller)),
+      nodes.change("rename", user, ({ caller }) => vfs.rename(ino(parent), nameOf(name), ino(newParent), nameOf(newName), 0, caller)),
     sync: () => own.run(["syncfs"], () => vfs.syncAll()),
     close,
     [Symbol.asyncDispose]: close,

@@ -12,10 +12,11 @@ export class MemoryBed {
   readonly server: MemoryServer;
   readonly fs: VfsCalls;
 
-  constructor(server: MemoryServer = new MemoryServer(), umask = 0o022) {
+  constructor(server: MemoryServer = new MemoryServer(), umask = 0o022, isWriteBehind = false) {
     this.server = server;
     this.vfs = new CachedVfs({ remote: server.connect(), clock: systemClock(), logger: silentLogger });
-    this.calls = new Calls({ vfs: this.vfs, caller: { uid: 0, gid: 0, pid: 1, groups: [] }, umask, checkLeases: () => undefined });
+    const [caller, live] = [{ uid: 0, gid: 0, pid: 1, groups: [] }, isWriteBehind ? null : this.vfs];
+    this.calls = new Calls({ vfs: this.vfs, caller, umask, checkLeases: () => undefined, live });
     this.fs = vfsCalls(this.calls);
   }
 
