@@ -35,7 +35,7 @@ const dataTests = [
   "packages/testkit/src/sim/{together,power,origins}/*.test.ts",
   "packages/testkit/src/sim/space/last-bytes.test.ts",
   "packages/server/src/stuck-workers.test.ts",
-  "test/crash/{answered,crash,damaged-drives}.test.ts",
+  "test/crash/{answered,crash,damaged-drives,next-client}.test.ts",
   "test/cluster/{synced-writes,power-cut}.test.ts",
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
   "test/drives/{lasting-damage,raw-devices}.test.ts",

@@ -218,30 +218,32 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
   });
 
   /** Runs `evict` while the session is suspended with a late change. */
-  async function losesItsChange(name: string, evict: () => Promise<unknown>): Promise<void> {
+  async function savesItsChange(name: string, evict: () => Promise<unknown>): Promise<void> {
     using program = await programIn(name);
-    await program.must('file = os.open("first", os.O_WRONLY)');
+    await program.must(`file = os.open("${name}", os.O_WRONLY | os.O_CREAT); os.write(file, b"stored " * 999); os.fsync(file)`);
     cable.cut();
-    await program.must('os.write(file, b"lost")');
-    expect(await text(name, "first")).toBe("");
+    await program.must('os.write(file, b"late")');
+    const stored = "stored ".repeat(999);
+    expect(await text(name, name)).toBe(stored);
     await evict();
     cable.repair();
     expect(await program.run("os.fsync(file)")).toBe("EIO");
     await program.must('put("second", "goes on")');
-    expect([await text(name, "first"), await text(name, "second")]).toEqual(["", "goes on"]);
+    expect([await text(name, name), await text(name, "second")]).toEqual([stored, "goes on"]);
+    await expect.poll(async () => text(await keptAt(name)), patiently).toBe(`${stored}late`);
   }
 
-  test("reports the loss when an administrator evicts it", async () => {
-    await losesItsChange("evicted", async () => admin("client", "evict", (await clientOf(far))?.clientId ?? ""));
+  test("saves the whole file in lost+found when an administrator evicts it", async () => {
+    await savesItsChange("evicted", async () => admin("client", "evict", (await clientOf(far))?.clientId ?? ""));
     expect(await far.log()).toContain("the session has ended");
     const status = await site.run(`HOME=${site.directory("far-home")}`, process.execPath, ...programArguments(["status"]));
-    expect(status.stdout).toMatch(/evicted.* changes may be lost/);
+    expect(status.stdout).toMatch(/evicted.* changes were not applied/);
   });
 
-  test("reports the loss when it stays away for longer than --evict-after", async () => {
+  test("does the same when it stays away for longer than --evict-after", async () => {
     await server.stop();
     server = await startServer("start", "--evict-after", "1s");
-    await losesItsChange("expired", () => expect.poll(() => clientOf(far), patiently).toBeUndefined());
+    await savesItsChange("expired", () => expect.poll(() => clientOf(far), patiently).toBeUndefined());
   });
 
   test("for longer than its certificate lasts renews that, and keeps its changes", async () => {

@@ -4,8 +4,9 @@ import { appendFile, mkdir, readdir, readFile, rename, writeFile } from "node:fs
 import { join } from "node:path";
 import { connect } from "@cfs/library";
 import { computedBytes } from "@cfs/object-store/testing";
-import { whyNoMounts } from "@cfs/testkit";
+import { whyNoMounts, workerOf } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { Python } from "../mounts/python.ts";
 import { report } from "../rescue/reports.ts";
 import { completionOf, textsOf } from "../s3/plain-client.ts";
 import { withGateway } from "./gateway-bed.ts";
@@ -72,6 +73,27 @@ test("the library and sync write into an origin, and a quota counts each file on
     await writeFile(bed.at("fits"), objectOf("fits"), { flush: true });
     await expect(writeFile(bed.at("beyond"), Buffer.alloc(4 * sizeBytes), { flush: true })).rejects.toMatchObject({ errno: -122 });
     await bed.fsck();
+  }),
+);
+
+test("a late append arrives although the server has evicted the file meanwhile", slow, () =>
+  withOriginBed({}, async (bed) => {
+    const { bucket, cluster } = bed;
+    const [node = expect.unreachable(), silent] = [cluster.nodes[0], await cluster.mount("silent")];
+    bucket.put("log", sizeBytes);
+    await bed.addWritable();
+    using program = new Python(join(silent.path, "data"), cluster.environment);
+    await program.must('log = os.open("log", os.O_WRONLY | os.O_APPEND); os.write(log, b"early "); os.fsync(log)');
+    node.signal("SIGSTOP");
+    await program.must('os.write(log, b"late"); os.close(log)');
+    process.kill(workerOf(silent.pid), "SIGSTOP");
+    await node.end("SIGKILL");
+    await cluster.restart(node);
+    await bed.flushed();
+    await expect.poll(() => bed.job("originEvict").then(() => bed.status()), { timeout: 60_000 }).toMatchObject({ cachedBytes: 0 });
+    process.kill(workerOf(silent.pid), "SIGCONT");
+    await program.must('os.fsync(os.open(".", 0))');
+    expect(await bed.flushed()).toEqual({ log: shortOf(Buffer.concat([objectOf("log"), Buffer.from("early late")])) });
   }),
 );
 

@@ -1,5 +1,6 @@
 /** How a client finds the servers of its cluster, and on which way it connects to each. */
-import { formatAddress, systemRandom } from "@cfs/core";
+import { adminService } from "@cfs/api";
+import { CfsError, formatAddress, systemRandom } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
@@ -93,6 +94,17 @@ export class ClusterWays {
   ): Promise<Reply> {
     await using client = await this.openCalls(options.signal);
     return await client.call(method, request, options);
+  }
+
+  /** Of the servers, without a session. Undefined if they do not tell. */
+  async askClusterId(): Promise<string | undefined> {
+    if (this.#certificate?.isConfined === true) return this.#certificate.clusterId;
+    try {
+      return (await this.call(adminService.status, { isPoll: true }, { timeoutMs, signal: new AbortController().signal })).clusterId;
+    } catch (reason) {
+      if (reason instanceof CfsError) return undefined;
+      throw reason;
+    }
   }
 
   /** A connection for many calls. Each higher `turn` prefers the next server. */

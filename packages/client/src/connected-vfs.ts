@@ -2,16 +2,26 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, formatAddress, formatServers, HostMeter, ownVersion, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import {
+  CfsError,
+  formatAddress,
+  formatServers,
+  HostMeter,
+  ownVersion,
+  SteadyClock,
+  systemClock,
+  systemRandom,
+  tenantIdOf,
+} from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { DataThreads } from "@cfs/native";
 import { TransportChoice } from "@cfs/rpc";
 import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { GatewayCard } from "@cfs/session";
 import { newChildSession, SessionClient } from "@cfs/session/client";
-import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
+import type { Refusal, ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { isLoopback } from "@cfs/trust";
-import { CachedVfs } from "@cfs/vfs";
+import { CachedVfs, targetOf } from "@cfs/vfs";
 import type { CachedVfsParts, CachedVfsSettings, Conflict, SnapshotOptions } from "@cfs/vfs";
 import { BlockCache } from "./cache/block-cache.ts";
 import { memoryOf, settingsWithCache } from "./cache/cache-memory.ts";
@@ -25,10 +35,12 @@ import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
 import { readAheadBytesMax } from "./direct/read-ahead.ts";
 import { ReadCache } from "./direct/read-cache.ts";
-import { type Keeping, keepChanges, replayLeft } from "./kept-files.ts";
+import { type Keeping, keepChanges } from "./kept-files.ts";
+import { replayLeft } from "./left-changes.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import type { OwnCertificateParts } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
+import { RefusedChanges } from "./refused-changes.ts";
 import { resumeSession } from "./resumed-session.ts";
 import type { OpenedSession, Supervised } from "./resumed-session.ts";
 import { hasIdentityToken } from "./trade-identity.ts";
@@ -121,8 +133,20 @@ function randomClientId({ isChild = false }: ConnectOptions): ClientId {
   return isChild ? newChildSession(systemRandom()) : (randomBytes(16).toString("hex") as ClientId);
 }
 
-function sessionOptionsOf({ server, name, host = hostname(), isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
-  return { server: formatServers(server), host, mountpoint: name, retryMs, isAlone, isRepeatable };
+function sessionOptionsOf(options: ConnectOptions, certificate: OwnCertificate | null): SessionClientOptions {
+  const { server, name, host = hostname(), isAlone = false, isRepeatable } = options;
+  const rights = { tenantId: tenantIdOf(certificate?.grants), ids: certificate?.ids ?? null };
+  return { server: formatServers(server), host, mountpoint: name, retryMs, isAlone, isRepeatable, rights };
+}
+
+/** Without the changes that the front end repeats, or whose close will still report the error. */
+function confirmedOf(refusal: Refusal, vfs: CachedVfs | null): Refusal {
+  const changes = refusal.changes.filter(({ command }) => {
+    if (vfs?.conflicts.isRepeated(command, []) === true) return false;
+    const ino = targetOf(command);
+    return refusal.hasSessionEnded || !("mayFail" in command || (ino !== 0 && vfs?.isOpenForWriting(ino) === true));
+  });
+  return { ...refusal, changes };
 }
 
 /** A worker that takes over in a new pod has no certificate yet. It waits as for its session. */
@@ -150,8 +174,8 @@ export async function connectVfs(
   const certificate = nodeSecurity ? null : await keepCertificate({ clock, logger }, options);
   const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity, handOver, home }, server);
   const keeping = supervised?.keeping ?? (options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger));
-  const [conflicts, ids] = [[] as Conflict[], certificate?.ids ?? null];
-  const { remote, tell } = await openSession(
+  const ids = certificate?.ids ?? null;
+  const { remote, tell, refused, serve } = await openSession(
     {
       connect: ways.session,
       onServers: ways.learn,
@@ -161,11 +185,9 @@ export async function connectVfs(
       logger,
       afterTurn: options.gathersSyncs === true ? setImmediate : undefined,
       give: (buffer) => memory.release(buffer),
-      newClientId: options.newClientId ?? (() => randomClientId(options)),
-      kept: keeping?.kept ?? null,
-      ids,
-      onConflict: (conflict) => conflicts.push(conflict),
+      newClientId: () => randomClientId(options),
     },
+    { ways, certificate, keeping },
     options,
   ).catch(async (reason: unknown) => {
     if (supervised?.isResumed !== true) keeping?.end();
@@ -180,7 +202,7 @@ export async function connectVfs(
     { remote, reader: direct.reader, clock: remote.time.stamping(clock), logger, slabs: keeping?.kept, ids, handOver, inherited },
     options,
   );
-  for (const conflict of conflicts) vfs.conflicts.add(conflict);
+  serve(vfs);
   tell?.(vfs);
   return {
     vfs,
@@ -194,10 +216,11 @@ export async function connectVfs(
     waitingMs: () => (remote.state.kind === "connecting" ? clock.monotonicMs() - remote.state.sinceMs : 0),
     keeping,
     get isLeftToNext() {
-      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.areKept() === true);
+      return remote.state.kind === "connecting" && refused.areKept && (remote.undurableCount === 0 || keeping?.areKept() === true);
     },
     async close() {
       const [closed] = await Promise.allSettled([vfs.close(), cache?.close()]);
+      await refused.close();
       // After a conflict the session still ends in order. What the server lacks stays for the next
       // mount.
       if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
@@ -244,15 +267,48 @@ function openVfs(
   };
 }
 
+interface OwnSession extends OpenedSession {
+  readonly refused: RefusedChanges;
+  /** Gives the vfs the conflicts of the changes that other sessions of this client have brought. */
+  readonly serve: (vfs: CachedVfs) => void;
+}
+
 /**
- * What a mount left that was killed here comes first. A client that died elsewhere keeps its
+ * What a client left that was killed here comes first. A client that died elsewhere keeps its
  * session for its lease: the next one waits for the end of it.
  */
-async function openSession(parts: SessionClientParts & ReplayParts, told: ConnectOptions): Promise<OpenedSession> {
-  const [options, own] = [sessionOptionsOf(told), { ...parts, handOver: told.supervised?.handOver }];
-  if (told.supervised?.isResumed === true) return resumeSession(own, options, told.supervised);
+async function openSession(
+  common: ReplayParts,
+  {
+    ways,
+    certificate,
+    keeping,
+  }: { readonly ways: ClusterWays; readonly certificate: OwnCertificate | null; readonly keeping: Keeping | null },
+  told: ConnectOptions,
+): Promise<OwnSession> {
+  const [options, conflicts] = [sessionOptionsOf(told, certificate), [] as Conflict[]];
+  let served: CachedVfs | null = null;
+  const parts: ReplayParts = {
+    ...common,
+    onConflict: (conflict) => (served === null ? conflicts.push(conflict) : served.conflicts.add(conflict)),
+    onRefused: (refusal) => refused.add(confirmedOf(refusal, served)),
+  };
+  const refused: RefusedChanges = new RefusedChanges(parts, options);
+  const own: SessionClientParts = {
+    ...parts,
+    // Beside a mount that must be alone, no session could save them.
+    ...(options.isAlone && { connect: (...where) => Promise.resolve(refused.saving).then(() => parts.connect(...where)) }),
+    newClientId: told.newClientId ?? parts.newClientId,
+    kept: keeping?.kept ?? null,
+    handOver: told.supervised?.handOver,
+  };
+  const serve = (vfs: CachedVfs): void => {
+    served = vfs;
+    for (const conflict of conflicts) vfs.conflicts.add(conflict);
+  };
+  if (told.supervised?.isResumed === true) return { ...(await resumeSession(own, options, told.supervised)), refused, serve };
   return untilAdmitted({ ...parts, pause: () => delay(retryMs) }, async () => {
-    await replayLeft(parts, options);
-    return { remote: await SessionClient.open(own, options) };
+    await replayLeft(parts, options, () => ways.askClusterId());
+    return { remote: await SessionClient.open(own, options), refused, serve };
   });
 }

@@ -36,3 +36,5 @@ export type { Restored, TrashProgress } from "./trash/restore.ts";
 export { idOf, pathOf, UserTrash } from "./trash/user-trash.ts";
 export type { UserTrashParts } from "./trash/user-trash.ts";
 export type { GatewayCard } from "@cfs/session";
+export { waitingChanges } from "./left-changes.ts";
+export type { WaitingChanges } from "./left-changes.ts";

@@ -5,7 +5,8 @@ import { silentLogger, systemClock } from "@cfs/core";
 import { SharedMemory } from "@cfs/native";
 import type { ReplayParts, SessionClientOptions } from "@cfs/session/client";
 import { expect, test } from "vitest";
-import { replayLeft, takeTurn } from "./kept-files.ts";
+import { takeTurn } from "./kept-files.ts";
+import { replayLeft } from "./left-changes.ts";
 
 test("a mount does not skip a file that another starting mount has locked", async () => {
   const turn = await takeTurn();
@@ -13,7 +14,7 @@ test("a mount does not skip a file that another starting mount has locked", asyn
   const file = SharedMemory.create(`${path}.new`, 4096);
   renameSync(`${path}.new`, path);
   const parts = { clock: systemClock(), logger: silentLogger } as ReplayParts;
-  const replaying = replayLeft(parts, { server: "nowhere:1" } as SessionClientOptions);
+  const replaying = replayLeft(parts, { server: "nowhere:1" } as SessionClientOptions, () => Promise.resolve(undefined));
   await new Promise(setImmediate);
   file.unlock();
   turn?.unlock();

@@ -1,7 +1,7 @@
 /**
  * The files in which mounts of this machine keep what is on its way to a server: a mount whose
- * process was killed loses nothing that programs had been answered. The next mount of the same
- * server brings it there first.
+ * process was killed loses nothing that programs had been answered. The next client of the same
+ * file system brings it there first (left-changes.ts).
  *
  * The files lie in a memory file system, in a directory that only this user may enter; they do not
  * survive the machine.
@@ -20,14 +20,12 @@ import {
   statfsSync,
   truncateSync,
 } from "node:fs";
-import { uptime } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { SharedMemory } from "@cfs/native";
-import { KeptChanges, keptMemoryBytes, replayKept } from "@cfs/session/client";
-import type { ReplayParts, SessionClientOptions } from "@cfs/session/client";
+import { KeptChanges, keptMemoryBytes } from "@cfs/session/client";
 
 const memoryFileSystems: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6]);
 /**
@@ -35,6 +33,8 @@ const memoryFileSystems: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6
  */
 const suffix = ".kept";
 const firstSuffix = ".changes";
+/** Releases up to 0.5.0 would remove such a file too, because no server knows its session. */
+const refusedSuffix = ".refused";
 const turnAttemptsMax = 200;
 const turnRetryMs = 10;
 const lookEveryMs = 1_000;
@@ -94,8 +94,8 @@ export function keepChanges(logger: Logger): Keeping | null {
   }
 }
 
-function newPath(): string {
-  return `${openDirectory()}/${randomBytes(12).toString("hex")}${suffix}`;
+function newPath(ending: string = suffix): string {
+  return `${openDirectory()}/${randomBytes(12).toString("hex")}${ending}`;
 }
 
 /**
@@ -145,23 +145,27 @@ export function keepChangesIn(shared: SharedMemory, path: string | null): Keepin
   throw new CfsError("NO_SPACE", "/dev/shm is full");
 }
 
-/**
- * Brings what mounts of this server left here. Throws when the server cannot take it now: it is
- * tried again.
- */
-export async function replayLeft(parts: ReplayParts, options: SessionClientOptions): Promise<void> {
-  const paths = leftFiles();
-  if (paths.length === 0) return;
-  using stack = new DisposableStack();
-  stack.adopt(await takeTurn(), (turn) => turn?.unlock());
-  for (const path of paths) {
-    const shared = takeOver(path);
-    if (shared === null) continue;
-    try {
-      if (await replayKept(path, shared, { ...parts, uptimeSec: uptime() }, options)) rmSync(path, { force: true });
-    } finally {
-      shared.unlock();
-    }
+export interface RefusedFile {
+  readonly path: string;
+  /** It is locked. */
+  readonly shared: SharedMemory;
+  remove(): void;
+}
+
+/** For refused-changes.ts. Null where this machine has no such memory. */
+export function createRefusedFile(): RefusedFile | null {
+  try {
+    const path = newPath(refusedSuffix);
+    const shared = SharedMemory.create(`${path}.new`, keptMemoryBytes);
+    renameSync(`${path}.new`, path);
+    const remove = (): void => {
+      rmSync(path, { force: true });
+      shared.release(0, keptMemoryBytes);
+    };
+    return { path, shared, remove };
+  } catch (reason) {
+    if (reason instanceof Error) return null;
+    throw reason;
   }
 }
 
@@ -181,10 +185,12 @@ export async function takeTurn(): Promise<SharedMemory | null> {
   return null;
 }
 
-function leftFiles(): readonly string[] {
+/** With those of clients that run. */
+export function leftFiles(): readonly string[] {
   try {
     const directory = openDirectory();
-    return readdirSync(directory).flatMap((name) => (name.endsWith(suffix) || name.endsWith(firstSuffix) ? [`${directory}/${name}`] : []));
+    const names = readdirSync(directory).filter((name) => [suffix, firstSuffix, refusedSuffix].some((one) => name.endsWith(one)));
+    return names.map((name) => `${directory}/${name}`);
   } catch (reason) {
     // Then nothing was kept either: `keepChanges` says why.
     if (reason instanceof Error) return [];
@@ -193,7 +199,7 @@ function leftFiles(): readonly string[] {
 }
 
 /** Null when another mount works with it, or has just removed it. */
-function takeOver(path: string): SharedMemory | null {
+export function takeOver(path: string): SharedMemory | null {
   try {
     return SharedMemory.takeOver(path);
   } catch (reason) {

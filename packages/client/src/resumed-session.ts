@@ -43,7 +43,7 @@ export async function resumeSession(
       onRejected: (rejection) => rejections.push(rejection),
       onSessionLost(message) {
         isLost = true;
-        if (changes.length > 0) loss = `${message}, so its last ${changes.length} changes may be lost`;
+        if (changes.length > 0) loss = `${message}, so its last ${changes.length} changes were not applied; their data goes to lost+found`;
         loseKeptSession(handOver, message, changes.length > 0);
       },
       onLeases: ignore,

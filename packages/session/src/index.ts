@@ -27,7 +27,7 @@ export { groupThresholds } from "./writes/write-group.ts";
 export type { GroupThresholds } from "./writes/write-group.ts";
 export { allottedBytesMax, streamBytesMax } from "./format/allotment-format.ts";
 export type { Allotment } from "./format/allotment-format.ts";
-export { version as keptChangesFormat } from "./client/kept-changes.ts";
+export { version as keptChangesFormat } from "./client/kept-header.ts";
 export { linesOfPage } from "./format/feed-lines.ts";
 export type { FeedLine } from "./format/feed-lines.ts";
 export type { FeedPage, WatchEvent } from "@cfs/namespace";

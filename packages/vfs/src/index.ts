@@ -13,6 +13,7 @@ export type {
   FetchedSortedPage,
   FileVersion,
   LateChange,
+  RefusedChange,
   LateList,
   ListedEntry,
   OpenUnlink,
@@ -49,6 +50,9 @@ export { isSwapName, oldSwapName, swapName } from "./operations/name-swaps.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
 export type { SortedEntry, SortedListing, SortedPage } from "./operations/sorted-listing.ts";
 export type { Basis, SeenInode } from "./ports/basis.ts";
+export { areOfFileSystem, areOfUsers, areWithinReach } from "./outages/kept-evidence.ts";
+export { saveRefused } from "./outages/refused-changes.ts";
+export { bringsData, targetOf } from "./outages/refused-files.ts";
 export type { Conflict, Conflicts } from "./conflicts/conflicts.ts";
 export type { Finding } from "./ports/finding.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";

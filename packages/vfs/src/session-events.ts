@@ -109,7 +109,7 @@ function rejected(
 }
 
 /**
- * Whatever was not durable never happened: errors for those who have files open, and nothing
+ * Whatever was not durable is not applied: errors for those who have files open, and nothing
  * cached is true any more.
  */
 function sessionLost(
@@ -124,7 +124,7 @@ function sessionLost(
     for (const { ino } of durability.parked) errors.latch(ino, error);
     const count = durability.lastSeq - durability.durableSeq + durability.parked.length;
     errors.latchAnywhere(error);
-    conflicts.noteLoss(`${message}, so its last ${count} changes may be lost`);
+    conflicts.noteLoss(`${message}, so its last ${count} changes were not applied; their data goes to lost+found`);
   }
   locks.loseAll();
   durability.reset(error);

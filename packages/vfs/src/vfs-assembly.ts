@@ -21,6 +21,7 @@ import { SpaceGate } from "./commands/space-gate.ts";
 import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
 import { Conflicts } from "./conflicts/conflicts.ts";
+import { LostFound } from "./conflicts/lost-found.ts";
 import { Entries } from "./kernel/entries.ts";
 import { KernelPages } from "./kernel/kernel-pages.ts";
 import { OpenSizes } from "./kernel/open-sizes.ts";
@@ -61,6 +62,8 @@ export abstract class VfsAssembly {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
   /** Late changes of this mount that were not applied as they were made. */
   readonly conflicts: Conflicts;
+  /** For refused changes. */
+  readonly lostFound: LostFound;
   /** For clones and restores. */
   readonly liveTree: LiveTree;
   readonly load: LoadMeter;
@@ -154,8 +157,8 @@ export abstract class VfsAssembly {
     const { errors } = this.openFiles;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
     this.swaps = new NameSwaps({ state, durability, commands, tree, errors });
-    const ids = parts.ids ?? null;
-    const late = (this.late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
+    this.lostFound = new LostFound({ ...parts, state, commands });
+    const late = (this.late = new LateChanges({ ...parts, state, commands, attempts, content, durability, references, conflicts }));
     this.liveTree = new LiveTree({ ...this.forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.ranges });
     const load = (this.load = new LoadMeter(clock));
     const readsPlainly: ReadPermitsParts["readsPlainly"] = (file) =>

@@ -49,7 +49,7 @@ export async function runClientEvict(named: string, { server }: ServerFlags, ui:
   const { client } = await withAdmin(server, ui, (admin) => admin.clientEvict({ client: named }));
   ui.result({ client }, () => {
     const name = client === null ? named : mountName(client);
-    ui.print(`the mount ${shownText(name)} was evicted: its locks are free, and it loses what was not synced`);
+    ui.print(`the mount ${shownText(name)} was evicted: its locks are free, and its unsent data will go to lost+found`);
   });
 }
 

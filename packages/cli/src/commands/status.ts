@@ -4,6 +4,7 @@
  * all at once.
  */
 import type { StatusReply, Wait } from "@cfs/api";
+import { waitingChanges } from "@cfs/client";
 import { CfsError, formatBytes, formatCount, formatDuration, listCfsMounts, shellWord, shownText } from "@cfs/core";
 import { type MountAnswer, type MountStatus, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
@@ -14,6 +15,7 @@ import { formatServers, parseServers, type ServerAddress } from "../input/parse.
 import { printMountCache } from "../mount/cache-text.ts";
 import { printWaits } from "../mount/mount-waits.ts";
 import { printTroubles } from "../mount/session-troubles.ts";
+import { printWaitingChanges } from "../mount/waiting-changes.ts";
 import type { Ui } from "../output/output.ts";
 import { poolReports, printPool } from "../pool/pool-reports.ts";
 import type { Ended } from "../program.ts";
@@ -162,16 +164,17 @@ function printServer(report: ServerReport, ui: Ui): void {
 }
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {
-  const [mounts, pools] = await Promise.all([mountReports(), named === undefined ? poolReports(ui) : []]);
+  const [mounts, pools, waiting] = await Promise.all([mountReports(), named === undefined ? poolReports(ui) : [], waitingChanges()]);
   const asked = await Promise.all(serversToAsk(named, mounts).map((address) => serverReport(address, named === undefined, ui)));
   // A machine that has only pools needs no server.
   const servers = mounts.length === 0 && pools.length > 0 ? asked.filter(({ error }) => error?.code !== "UNREACHABLE") : asked;
-  ui.result({ mounts, servers, pools }, () => {
+  ui.result({ mounts, servers, pools, waitingChanges: waiting }, () => {
     if (mounts.length + pools.length === 0) ui.print("no cfs mounts on this machine");
     for (const mount of mounts) {
       printMount(mount, ui);
       printWaitsOf(mount, servers, ui);
     }
+    for (const changes of waiting) printWaitingChanges(changes, ui);
     for (const server of servers) printServer(server, ui);
     for (const pool of pools) printPool(pool, ui);
   });

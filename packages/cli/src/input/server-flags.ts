@@ -68,7 +68,7 @@ export function withServerFlags(command: Command, drives: "<dir>" | "<dir...>" =
     )
     .option(
       "--evict-after <duration>",
-      "how long a mount may be away before its unsent changes are lost (default: 24h)",
+      "how long a mount may be away before its unsent data goes to lost+found (default: 24h)",
       flag(parseEvictAfter),
     )
     .addOption(memoryOption())

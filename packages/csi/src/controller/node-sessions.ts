@@ -91,7 +91,10 @@ export class NodeSessions {
         throw refusal("UNREACHABLE", `the node ${nodeId} is silent, and may have unsent changes`, next);
       }
       await unless(["NOT_FOUND"], () => this.#link.admin(adminService.clientEvict, { client, onlyIfAway: true }));
-      this.#logger.warn("the session of a silent node was evicted, and its unsent changes are lost", { nodeId, clientId: client });
+      this.#logger.warn("the session of a silent node was evicted, and its unsent data will go to lost+found", {
+        nodeId,
+        clientId: client,
+      });
     }
   }
 

@@ -37,6 +37,8 @@ export type SessionMessage = Exclude<
 >;
 
 export interface ConnectionEvents extends RouteEvents {
+  /** Of the earlier welcomes; empty before the first. */
+  readonly clusterId: string;
   onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
   /** The session has all lanes that it needs to go on. */
   onOpen(lanes: Lanes, welcome: Welcome): void;
@@ -80,7 +82,10 @@ export class Connections {
   async #greetAll(): Promise<void> {
     const [first, welcome] = await this.#greet(0);
     const [{ map, placement, isSuspended }, routes] = [welcome, this.#newest];
-    const { used } = this.#events;
+    const { used, clusterId } = this.#events;
+    // The inode numbers that programs still use would mean other files there.
+    if (clusterId !== "" && welcome.clusterId !== clusterId)
+      throw new CfsError("KEY_REJECTED", "the server at this address has another file system now; unmount, and mount again");
     this.mayHaveSession = true;
     // Neither fixed lanes nor an earlier process have kept track.
     if (routes === null || (this.#hello().isReturning && used.size === 0))

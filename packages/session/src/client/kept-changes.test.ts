@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ClientId } from "@cfs/core";
-import { isFoundLongAgo, KeptChanges, keptMemoryBytes, readKept } from "./kept-changes.ts";
+import { KeptChanges, keptMemoryBytes, readKept } from "./kept-changes.ts";
 import type { KeptRecord } from "./kept-changes.ts";
 
 const by = { clientId: "a".repeat(32) as ClientId, server: "127.0.0.1:9400", mountpoint: "/mnt/ü", sessionVersion: 4 };
@@ -44,7 +44,7 @@ describe("kept changes", () => {
   test("are there with their payloads until they are released", () => {
     const region = new Region();
     const kept = begun(region);
-    expect(readKept(region.memory)).toEqual({ by, changes: [] });
+    expect(readKept(region.memory)).toEqual({ by, owner: null, changes: [] });
     const slab = kept.allocate(4096);
     slab?.fill(7);
     const large = 2 ** 40 + 5;
@@ -62,7 +62,7 @@ describe("kept changes", () => {
     expect(seqs(region)).toEqual([large + 1]);
     const next = { ...by, clientId: "b".repeat(32) as ClientId };
     kept.begin(next);
-    expect(readKept(region.memory)).toEqual({ by: next, changes: [] });
+    expect(readKept(region.memory)).toEqual({ by: next, owner: null, changes: [] });
   });
 
   test("a slab that was freed has no pages until it is allocated again", () => {
@@ -104,16 +104,14 @@ describe("kept changes", () => {
     expect(KeptChanges.over(new Region(4096))).toBeNull();
   });
 
-  test("what nobody wants is given up a day after it was found", () => {
+  test("a session gets its owner while it has changes, and the next one does not inherit it", () => {
     const region = new Region();
-    begun(region);
-    expect([1000, 87_000, 88_000].map((sec) => isFoundLongAgo(region.memory, sec, sec))).toEqual([false, false, true]);
-  });
-
-  test("a clock that jumps gives nothing up", () => {
-    const region = new Region();
-    begun(region);
-    expect([isFoundLongAgo(region.memory, 1000, 50), isFoundLongAgo(region.memory, 9e6, 60)]).toEqual([false, false]);
+    const [kept, owner] = [begun(region), { clusterId: "c".repeat(32), tenantId: "", ids: null }];
+    kept.add(1, new Uint8Array(10), []);
+    kept.nameOwner(owner);
+    expect(readKept(region.memory)).toMatchObject({ by, owner, changes: [{ seq: 1 }] });
+    kept.begin(by);
+    expect(kept.owner).toBeNull();
   });
 
   test("what is damaged is refused", () => {
@@ -124,7 +122,11 @@ describe("kept changes", () => {
     expect(() => readKept(region.memory)).toThrow("CORRUPT");
     words[4096 >>> 2] = 0;
     expect(() => readKept(region.memory)).toThrow("CORRUPT");
+    words[1] = 3;
+    expect(() => readKept(region.memory)).toThrow("NOT_SUPPORTED");
     words[0] = 1;
+    expect(() => readKept(region.memory)).toThrow("CORRUPT");
+    words[0] = 0;
     expect(readKept(region.memory)).toBeNull();
   });
 });

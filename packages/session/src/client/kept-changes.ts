@@ -4,9 +4,7 @@
  *
  * Layout of the memory, numbers are u32, little-endian:
  *   | header, 4096 bytes | two areas for records, 80 MiB each | slabs with the payloads of writes, 96 MiB |
- *   header: | magic | version | has records | begin | end | length of the text | found | text: JSON of KeptBy |
- *           at its end, only for the next worker of the same mount: | last seq, f64 | changes without room, f64 |
- *           before those, unless the text reaches there: | uptime when it was found |
+ *   header: kept-header.ts
  *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns |
  *           | fate | bytes of the basis | offset, length of each part | head | basis |
  * Version 1 has neither fate nor basis.
@@ -23,19 +21,14 @@
  * last, so what they span is whole. What is kept is always a run of commands without a gap: when
  * one finds no room, those after it are not kept either until all of them are durable.
  */
-import { CfsError } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
+import { damaged, headerBytes, readHeader, readOwner, tailAt, version, word, writeHeader, writeOwner } from "./kept-header.ts";
+import type { KeptBy, KeptOwner } from "./kept-header.ts";
 
-/** Whose changes these are. */
-export interface KeptBy {
-  readonly clientId: ClientId;
-  /** HOST:PORT, as the mount was told. */
-  readonly server: string;
-  readonly mountpoint: string;
-  /** Of the messages in the records. */
-  readonly sessionVersion: number;
-  /** A command that its user repeats or undoes. Its changes must not arrive after that. */
-  readonly isRepeatable?: boolean | undefined;
+/** What a process has left behind. */
+export interface Left {
+  readonly by: KeptBy;
+  readonly owner: KeptOwner | null;
+  readonly changes: readonly KeptChange[];
 }
 
 export interface KeptChange {
@@ -65,12 +58,6 @@ export interface KeptMemory {
   release(offsetBytes: number, lengthBytes: number): void;
 }
 
-const magic = 0x4b53_4643;
-export const version = 2;
-const headerBytes = 4096;
-const textAt = 28;
-const tailAt = headerBytes - 16;
-const uptimeWord = tailAt / 4 - 1;
 const tail = { lastSeq: 0, missing: 1 } as const;
 const recordHeadBytes = 32;
 const firstRecordHeadBytes = 24;
@@ -89,7 +76,6 @@ const growthBytes = 1 << 20;
 const leftAtBytes = (1 << 20) - (16 << 10);
 
 const noBasis: Uint8Array = new Uint8Array(0);
-const word = { magic: 0, version: 1, hasRecords: 2, begin: 3, end: 4, textBytes: 5, foundSec: 6 } as const;
 
 export class KeptChanges {
   readonly #region: KeptMemory;
@@ -146,14 +132,15 @@ export class KeptChanges {
     this.#clear();
     this.#missing = this.#skippedMissing = 0;
     this.#tail.fill(0);
-    const text = Buffer.from(JSON.stringify(by));
-    if (text.length > tailAt - textAt) throw new CfsError("TOO_BIG", `a mount point of ${by.mountpoint.length} characters`);
-    this.#store(word.magic, 0);
-    this.#bytes.set(text, textAt);
-    this.#store(word.textBytes, text.length);
-    this.#store(word.version, version);
-    this.#store(word.foundSec, 0);
-    this.#store(word.magic, magic);
+    writeHeader(this.memory, by);
+  }
+
+  get owner(): KeptOwner | null {
+    return readOwner(this.memory);
+  }
+
+  nameOwner(owner: KeptOwner): void {
+    writeOwner(this.memory, owner);
   }
 
   /** Everything that is on its way is kept. */
@@ -355,14 +342,14 @@ export class KeptChanges {
 
 /**
  * What a process left behind; null when it had no session. The views are of `memory`. Throws
- * CORRUPT.
+ * as `readHeader` does.
  */
-export function readKept(memory: ArrayBuffer): { readonly by: KeptBy; readonly changes: readonly KeptChange[] } | null {
-  const words = new Uint32Array(memory, 0, memory.byteLength >>> 2);
-  if (words[word.magic] !== magic || (words[word.version] !== version && words[word.version] !== 1)) return null;
-  const by = JSON.parse(Buffer.from(view(memory, textAt, words[word.textBytes] as number)).toString()) as KeptBy;
+export function readKept(memory: ArrayBuffer): Left | null {
+  const by = readHeader(memory);
+  if (by === null) return null;
+  const [words, owner] = [new Uint32Array(memory, 0, memory.byteLength >>> 2), readOwner(memory)];
   const changes: KeptChange[] = [];
-  if (words[word.hasRecords] !== 1) return { by, changes };
+  if (words[word.hasRecords] !== 1) return { by, owner, changes };
   const end = words[word.end] as number;
   let at = words[word.begin] as number;
   let hasMoved = false;
@@ -380,27 +367,12 @@ export function readKept(memory: ArrayBuffer): { readonly by: KeptBy; readonly c
     at += bytes;
     if (at >= 2 * areaBytes) throw damaged(`a record ends at ${at}`);
   }
-  return { by, changes };
+  return { by, owner, changes };
 }
 
 /** Records end before the end of their area. */
 function areaOf(at: number): number {
   return at < areaBytes ? 0 : 1;
-}
-
-/**
- * Whether somebody found these a day ago already; else the time is noted now. Their cluster cannot
- * be asked for its time, so the uptime of the machine is the witness for its clock.
- */
-export function isFoundLongAgo(memory: ArrayBuffer, nowSec: number, uptimeSec: number): boolean {
-  const words = new Uint32Array(memory, 0, headerBytes >>> 2);
-  if (textAt + (words[word.textBytes] as number) > 4 * uptimeWord) return false;
-  // A mount of an earlier release notes only its clock.
-  if (words[word.foundSec] === 0 || words[uptimeWord] === 0) {
-    words[word.foundSec] = nowSec;
-    words[uptimeWord] = uptimeSec;
-  }
-  return Math.min(nowSec - (words[word.foundSec] as number), uptimeSec - (words[uptimeWord] as number)) > 86_400;
 }
 
 function readRecord(memory: ArrayBuffer, words: Uint32Array, record: KeptRecord): KeptChange {
@@ -420,8 +392,4 @@ function readRecord(memory: ArrayBuffer, words: Uint32Array, record: KeptRecord)
 function view(memory: ArrayBuffer, offset: number, length: number): Uint8Array {
   if (offset + length > memory.byteLength) throw damaged(`${length} bytes at ${offset}`);
   return new Uint8Array(memory, offset, length);
-}
-
-function damaged(what: string): CfsError {
-  return new CfsError("CORRUPT", `kept changes are damaged: ${what}`);
 }

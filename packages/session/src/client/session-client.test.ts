@@ -1,5 +1,5 @@
 /** What a mount says when it comes back, and which leases it believes meanwhile. */
-import { CfsError, silentLogger } from "@cfs/core";
+import { CfsError, errnoByCode, silentLogger } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { MemoryTransport } from "@cfs/rpc";
@@ -15,6 +15,7 @@ import { expect, test } from "vitest";
 import { KeptChanges, keptMemoryBytes } from "./kept-changes.ts";
 import { replayKept } from "./replay.ts";
 import { SessionClient } from "./session-client.ts";
+import type { Refusal } from "./session-parts.ts";
 
 const address = { host: "server", port: 1 };
 
@@ -26,7 +27,8 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
   const clock = new ManualClock();
   const heard: ClientMessage[] = [];
   const leased: GrantedLease[] = [];
-  const delays = { welcomeMs: 0, isSilent: false };
+  const refusals: Refusal[] = [];
+  const delays = { welcomeMs: 0, isSilent: false, clusterId: "first" };
   let server: Connection | null = null;
   const say = (...messages: readonly ServerMessage[]): void => {
     for (const message of messages) server?.send({ head: encodeServerMessage(message), payload: [] });
@@ -44,7 +46,7 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
           say({
             type: "welcome",
             version: sessionVersion,
-            clusterId: "",
+            clusterId: delays.clusterId,
             seq: 0,
             availableBytes: 1,
             placement,
@@ -63,7 +65,7 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
     give: () => undefined,
     newClientId: () => "a".repeat(32) as ClientId,
     kept,
-    ids: null,
+    onRefused: (refusal: Refusal) => refusals.push(refusal),
   };
   const options = { server: "server:1", host: "host", mountpoint: "/mnt", retryMs: 100, isAlone: false, isRepeatable };
   const client = await SessionClient.open(parts, options);
@@ -76,7 +78,7 @@ async function connected(kept: KeptChanges | null = null, isRepeatable = false) 
     onRejected: () => undefined,
     onSessionLost: () => undefined,
   };
-  return { transport, clock, heard, leased, say, client, listener, parts, options, delays };
+  return { transport, clock, heard, leased, say, client, listener, parts, options, delays, refusals };
 }
 
 test("commands that are sent again come before the claim, which gives slots to others", async () => {
@@ -186,7 +188,7 @@ test("the next mount ends the session of one that was killed, also when nothing 
   heard.length = 0;
   const replayed = replayKept("/dev/shm/left", region, parts, options);
   await clock.run(2_000);
-  expect(await replayed).toBe(true);
+  expect(await replayed).toBe("done");
   expect(heard.filter(({ type }) => type === "hello" || type === "goodbye")).toMatchObject([
     { type: "hello", clientId: "a".repeat(32) },
     { type: "goodbye" },
@@ -230,7 +232,28 @@ test("the changes of a killed command that its user repeats never arrive", async
   const replayed = replayKept("/dev/shm/left", region, { ...parts, clock }, options);
   await clock.run(2_000);
   expect(heard.map(({ type }) => type).filter((type) => type === "command" || type === "goodbye")).toEqual(["goodbye"]);
-  expect(await replayed).toBe(true);
+  expect(await replayed).toBe("done");
+  await listener.close();
+});
+
+test("a rejected change is set aside once, and the end of the session sets aside all that is left", async () => {
+  const { clock, say, client, listener, refusals } = await connected();
+  for (const seq of [1, 2]) client.submit(seq, { type: "setFlags", ino: 7 as InodeNumber, flags: seq, ...change }, [], null);
+  const rejected = { type: "rejected", seq: 1, errno: errnoByCode.NOT_PERMITTED, ino: 7, message: "no" } as const;
+  say(rejected, rejected, { type: "progress", durableSeq: 1, availableBytes: 1 }, { ...rejected, seq: 0, errno: errnoByCode.STALE_HANDLE });
+  await clock.run(100);
+  const owner = { clusterId: "first" };
+  expect(refusals).toMatchObject([1, 2].map((flags) => ({ owner, changes: [{ command: { flags } }], hasSessionEnded: flags === 2 })));
+  await listener.close();
+});
+
+test("a client does not go on with another file system that has taken the address", async () => {
+  const { transport, clock, client, listener, delays } = await connected();
+  delays.clusterId = "second";
+  transport.cut(address);
+  transport.heal(address);
+  await clock.run(500);
+  await expect(client.fetchInode(7 as InodeNumber, false)).rejects.toThrow("another file system");
   await listener.close();
 });
 

@@ -7,13 +7,15 @@
  * calls wait and `state` says since when.
  *
  * When the server no longer knows the session, the listener is told, everything that waits fails
- * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
+ * with STALE_HANDLE, and a new session under a new client id begins. What was not durable is set
+ * aside.
  */
 import { CfsError, noLoad, Periodic, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, LeaseKey, ReleaseDetails } from "@cfs/core";
 import type { CacheReport } from "../format/cache-report-format.ts";
 import type { FrontReport } from "../format/front-report-format.ts";
 import { FixedLanes } from "./earlier/fixed-lanes.ts";
+import { ChangeKeeper, changesOf } from "./change-keeper.ts";
 import { Claims } from "./claims.ts";
 import { CommandStream } from "./command-stream.ts";
 import { decodeOrphans, orphansReplyId } from "../format/orphans-format.ts";
@@ -22,7 +24,7 @@ import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
-import type { Backlog, Basis, Crossed, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import type { Backlog, Basis, Crossed, RefusedChange, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { ClusterFacts } from "./cluster-facts.ts";
 import { Connections, leaseMs } from "./connections.ts";
 import type { SessionMessage, Welcome } from "./connections.ts";
@@ -48,9 +50,7 @@ import { forLateCommands, WaitingRequests } from "./waiting-requests.ts";
 const pingMs = 1_000;
 const pingsPerReport = 5;
 
-/**
- * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
- */
+/** Once the coordinator has admitted a new mount, that tries for so long to reach the others. */
 const admittedMs = 10_000;
 
 export class SessionClient extends ClusterFacts implements Remote {
@@ -71,6 +71,7 @@ export class SessionClient extends ClusterFacts implements Remote {
   #isReturning = false;
   readonly #stream: CommandStream;
   readonly #claims: Claims;
+  readonly #keeper: ChangeKeeper;
   readonly #usedShards = new Set<number>();
   readonly #requests: WaitingRequests = new WaitingRequests({
     send: (id, request) => this.#sendRequest(id, request),
@@ -104,7 +105,8 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#leaseClock = new LeaseClock(parts.machineClock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
     this.listener = parts.listener ?? null;
-    this.#clientId = parts.resumed?.clientId ?? (left.length > 0 ? parts.newClientId() : this.#newClient());
+    this.#keeper = new ChangeKeeper(parts, options);
+    this.#clientId = parts.resumed?.clientId ?? (left.length > 0 ? parts.newClientId() : this.#keeper.begin());
     this.#isReturning = left.length > 0 || parts.resumed !== undefined;
     const durableSeq = left[0] === undefined ? (parts.resumed?.lastSeq ?? 0) : left[0].seq - 1;
     this.#stream = new CommandStream(parts, this, durableSeq);
@@ -138,13 +140,6 @@ export class SessionClient extends ClusterFacts implements Remote {
         if (untilMs === null || parts.clock.monotonicMs() > untilMs || CfsError.from(reason).code === "STALE_HANDLE") throw reason;
       }
     }
-  }
-
-  #newClient(): ClientId {
-    const clientId = this.#parts.newClientId();
-    const { server, mountpoint, isRepeatable } = this.#options;
-    this.#parts.kept?.begin({ clientId, server, mountpoint, sessionVersion, isRepeatable });
-    return clientId;
   }
 
   get state(): SessionState {
@@ -197,6 +192,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         return { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable, isReplay };
       },
       {
+        clusterId: this.clusterId,
         used: this.#usedShards,
         claim: (...what) => this.#claims.claimShards(...what),
         onLaneEnded: (within) => {
@@ -293,6 +289,7 @@ export class SessionClient extends ClusterFacts implements Remote {
     this.#stream.open?.end();
     if (!lanes.dark.isWithin(this.dark)) this.listener?.onDark?.();
     this.learn(welcome);
+    this.#keeper.welcomed(welcome);
     const wasHere = this.#isReturning;
     this.checkLeases();
     this.#claims.welcomed(lanes, isSuspended);
@@ -348,11 +345,16 @@ export class SessionClient extends ClusterFacts implements Remote {
     return this.#leaseClock.leftMs;
   }
 
-  #rejected(lane: Lane, message: SessionMessage & { type: "rejected" }): void {
-    if (message.seq === 0) this.#refuse(lane, CfsError.fromErrno(message.errno, message.message));
+  #rejected(lane: Lane, { seq, errno, message, ino }: SessionMessage & { type: "rejected" }): void {
+    if (seq === 0) return this.#refuse(lane, CfsError.fromErrno(errno, message));
     // Each welcome repeats the rejections behind a parked command.
-    else if (!this.#stream.unsettled.hasPassed(message.seq))
-      this.listener?.onRejected({ seq: message.seq, errno: message.errno, message: message.message, ino: message.ino as InodeNumber | 0 });
+    if (this.#stream.unsettled.hasPassed(seq)) return;
+    for (const change of changesOf(this.#stream.unsettled.reject(seq))) this.setAside(change, `the server has rejected it: ${message}`);
+    this.listener?.onRejected({ seq, errno, message, ino: ino as InodeNumber | 0 });
+  }
+
+  setAside(change: RefusedChange, reason: string): void {
+    this.#keeper.setAside([change], reason, false);
   }
 
   /** The server ends the session or does not begin it. */
@@ -365,10 +367,16 @@ export class SessionClient extends ClusterFacts implements Remote {
   /** Nothing of the old session counts any more; the next hello begins a new one. */
   #lost(reason: string): void {
     if (this.state.kind === "closed" || this.#goodbye) return;
-    this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
+    if (this.#options.isReplay !== true)
+      this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
     this.#stream.lanes = null;
     this.#stream.open?.end();
-    this.#clientId = this.#newClient();
+    // The changes of a replay stay in their memory, and it needs no other session.
+    if (this.#options.isReplay === true) this.#reconnects.state = { kind: "closed" };
+    else {
+      this.#keeper.setAside(changesOf(this.#stream.unsettled.all), `its session has ended: ${reason}`, true);
+      this.#clientId = this.#keeper.begin();
+    }
     this.#isReturning = false;
     this.#requests.rejectAll(new CfsError("STALE_HANDLE", reason));
     this.#stream.drop();
@@ -477,7 +485,6 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   /** Says goodbye, which ends the session at once. Everything should be durable before. */
   async close(): Promise<void> {
-    if (this.state.kind === "closed") return;
     this.#stream.open?.end();
     if (this.#lanes !== null && (this.dark.isEmpty || this.undurableCount === 0)) {
       const gone = new Promise<void>((resolve) => (this.#goodbye = resolve));

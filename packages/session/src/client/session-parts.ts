@@ -1,8 +1,18 @@
 /** What the end of a session in the mount needs, and what it says about itself. */
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
-import type { HandOver, RemoteListener } from "@cfs/vfs";
+import type { HandOver, RefusedChange, RemoteListener } from "@cfs/vfs";
 import type { KeptChanges } from "./kept-changes.ts";
+import type { KeptOwner, Rights } from "./kept-header.ts";
+
+/** Confirmed changes that no server will apply. Their payloads are borrowed. */
+export interface Refusal extends Pick<SessionClientOptions, "server" | "mountpoint"> {
+  readonly owner: KeptOwner | null;
+  readonly changes: readonly RefusedChange[];
+  readonly reason: string;
+  /** Otherwise the session goes on, and further changes may follow. */
+  readonly hasSessionEnded: boolean;
+}
 
 export interface SessionClientParts {
   /** Connects to HOST:PORT. Without an address: to the coordinator, as far as it is known. */
@@ -19,6 +29,8 @@ export interface SessionClientParts {
   readonly newClientId: () => ClientId;
   /** Keeps what is on its way for the time after this process; null keeps nothing. */
   readonly kept: KeptChanges | null;
+  /** Not for a repeatable session. */
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined;
   /** Has the locks of the worker before, and keeps those of this one. */
   readonly handOver?: HandOver | undefined;
   /** The session of the worker before, and the number of its last command. */
@@ -39,6 +51,8 @@ export interface SessionClientOptions {
   readonly server: string;
   readonly host: string;
   readonly mountpoint: string;
+  /** Of the certificate. Default: all. */
+  readonly rights?: Rights | undefined;
   /** See `KeptBy`. */
   readonly isRepeatable?: boolean | undefined;
   /** See replay.ts. */

@@ -44,6 +44,8 @@ export interface UnsettledCommand {
   fate: number;
   /** Its shard has it. It stays here behind an earlier command of another shard. */
   isDurable?: true;
+  /** Each welcome repeats its rejection until it has settled. */
+  isRejected?: true;
   /** Of a sampled command, until it is durable. */
   span?: Span;
 }
@@ -98,9 +100,13 @@ export class UnsettledCommands {
     return this.#parked.length + this.#commands.length;
   }
 
+  get all(): UnsettledCommand[] {
+    return [...this.#parked, ...this.#commands];
+  }
+
   /** Those that a server may still need. */
   get plain(): UnsettledCommand[] {
-    return [...this.#parked, ...this.#commands].filter(({ fate }) => fate === fates.plain);
+    return this.all.filter(({ fate }) => fate === fates.plain);
   }
 
   add(unsettled: UnsettledCommand, command: ClientCommand): void {
@@ -153,6 +159,14 @@ export class UnsettledCommands {
   #setFate(command: UnsettledCommand, fate: number): void {
     command.fate = fate;
     if (command.kept !== null) this.#kept?.setFate(command.kept, fate);
+  }
+
+  /** Returns the command, unless it has settled or was rejected before. */
+  reject(seq: number): UnsettledCommand[] {
+    for (const commands of [this.#parked, this.#commands])
+      for (const command of commands)
+        if (command.seq === seq && command.isRejected !== true) return [Object.assign(command, { isRejected: true })];
+    return [];
   }
 
   /** The command has settled while others are parked. */

@@ -127,4 +127,5 @@ export const forLateCommands: ReadonlySet<Request["kind"]> = new Set([
   "allot",
   "store",
   "path",
+  "origin",
 ]);

@@ -39,6 +39,12 @@ export class Cable implements AsyncDisposable {
     for (const deliver of held) deliver();
   }
 
+  /** As `repair`, but all connections have ended, and what was on its way never arrives. */
+  replace(): void {
+    this.#held = null;
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   #accept(client: Socket): void {
     if (this.#held !== null) return void client.destroy();
     const server = connect({ host: "127.0.0.1", port: this.serverPort, noDelay: true });

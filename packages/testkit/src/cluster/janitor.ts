@@ -34,7 +34,7 @@ stop
 unmount
 stop
 losetup --list --noheadings --output NAME,BACK-FILE 2>/dev/null | grep -F " $base/" | while read -r loop _; do losetup -d "$loop"; done 2>/dev/null
-for changes in /dev/shm/cfs-*/*.kept /dev/shm/cfs-*/*.changes; do
+for changes in /dev/shm/cfs-*/*.kept /dev/shm/cfs-*/*.changes /dev/shm/cfs-*/*.refused; do
   if head -c 4096 "$changes" 2>/dev/null | grep -qaF "$base/"; then rm -f "$changes"; fi
 done
 for attempt in {1..100}; do

@@ -6,6 +6,7 @@
  * synchronous stretch; so the order of submission is the order of application. The exceptions are
  * a reap of an inode that is no longer cached, and a write under a range lease.
  */
+import { RecentMap } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, hasWriteBack, homeShardOf, isAtimeUpdate, shardOf, withoutReap, withoutVia } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Inode, Moment, Reap, Write } from "@cfs/namespace";
@@ -66,6 +67,8 @@ export class CommandRunner {
   readonly order: CrashOrder;
   readonly copies: CopyPlaces;
   readonly lockGuard: LockGuard = new LockGuard();
+  /** By file: its last command that relies on bytes which only the servers have. */
+  readonly #borrowingSeqs: RecentMap<InodeNumber, number> = new RecentMap(65_536);
   /** What the last transaction has waited for. The others of its chain share that wait. */
   #awaitedSeq = 0;
   /** The home shard of the command that runs, and all its shards once it has used another one. */
@@ -209,6 +212,18 @@ export class CommandRunner {
     for (const before of basis.inodes) this.onChanged(before.ino, before);
     if (!isAtimeUpdate(command)) this.#announce(command, this.#durability.lastSeq + 1, 0);
     this.#submit(command, payload, spaceBytes, basis);
+    if (command.type === "copyRange") this.#borrowingSeqs.set(command.target, this.#durability.lastSeq);
+    else if (command.type === "link" && basis.inodes.some(({ ino, nlink }) => ino === command.ino && nlink === 0))
+      this.#borrowingSeqs.set(command.ino, this.#durability.lastSeq);
+  }
+
+  /**
+   * Whether an outage could still cost the file its bytes, although all commands are kept: others
+   * can change the source of a copy, and an eviction frees a file that has no name yet.
+   */
+  borrowsBytes(ino: InodeNumber): boolean {
+    const seq = this.#borrowingSeqs.get(ino);
+    return seq !== undefined && (seq > this.#durability.durableSeq || this.#durability.parked.some((change) => change.seq === seq));
   }
 
   #marked(command: ClientCommand): ClientCommand {

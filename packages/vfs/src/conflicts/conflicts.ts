@@ -90,6 +90,12 @@ export class Conflicts {
     if (parent !== 0 && this.#mayAsk(parent)) await this.#ask(parent);
   }
 
+  /** As `placeOf`, but it asks the server if it must. */
+  async find(ino: InodeNumber): Promise<Place> {
+    if (this.#mayAsk(ino)) await this.#ask(ino);
+    return this.placeOf(ino);
+  }
+
   #mayAsk(ino: InodeNumber): boolean {
     return ino !== rootInode && !this.#places.has(ino) && !this.#asked.has(ino) && this.#asked.size < askedMax;
   }

@@ -3,7 +3,8 @@
  *
  * Each redo makes a new directory for each user, which only that user may enter. So nothing becomes
  * readable that a private directory has protected, and nobody can prepare the place for others.
- * All methods run inside a step, and may run again after they have stopped for a missing record.
+ * `shelter` and `makeFile` run inside a step, and may run again after they have stopped for a
+ * missing record.
  */
 import { CfsError, mayActAs } from "@cfs/core";
 import type { IdRange, InodeNumber, Name } from "@cfs/core";
@@ -12,13 +13,14 @@ import type { Caller, Inode, MakeNode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { SeenInode } from "../ports/basis.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 import { textOf } from "./conflicts.ts";
 
 export interface LostFoundParts {
   readonly state: PartialState;
   readonly commands: CommandRunner;
-  /** The users and groups that this machine may act as. Null: all. */
-  readonly ids: IdRange | null;
+  /** The users and groups that this machine may act as. Default: all. */
+  readonly ids?: IdRange | null;
 }
 
 /** A free name below lost+found. */
@@ -38,7 +40,7 @@ type NewEntry = Pick<MakeNode, "kind" | "mode" | "caller">;
 export class LostFound {
   readonly #parts: LostFoundParts;
   /** By user. */
-  readonly #directories: Map<number, Directory> = new Map();
+  readonly #directories: Map<number, Directory & { readonly parent: InodeNumber }> = new Map();
 
   constructor(parts: LostFoundParts) {
     this.#parts = parts;
@@ -51,12 +53,27 @@ export class LostFound {
     return { parent: ino, name: free, path: `/${textOf([...names, free])}` };
   }
 
+  /** As `shelter`, outside of a step. */
+  find(name: Name, caller: Caller): Awaitable<Shelter> {
+    const { commands } = this.#parts;
+    return commands.change(() => commands.changing(() => this.shelter(name, caller)));
+  }
+
+  /** Those of the users. They must be empty. */
+  async removeDirectories(): Promise<void> {
+    const { commands } = this.#parts;
+    for (const [uid, { parent, names }] of this.#directories) {
+      const what = { type: "unlink", parent, name: names.at(-1) as Name, directory: true, caller: { uid, gid: 0, groups: null } } as const;
+      await commands.change(() => commands.apply({ ...what, time: commands.now() }));
+    }
+  }
+
   /**
    * Makes an empty file with the owner and mode of `seen`, but without set-id bits: other users may
    * have written the bytes. It gets the slot of `ino`, so that it can share the data of that shard.
    */
   makeFile({ parent, name }: Shelter, ino: InodeNumber, seen: SeenInode | undefined, caller: Caller): InodeNumber {
-    const { ids } = this.#parts;
+    const { ids = null } = this.#parts;
     const { uid, gid, mode } = seen ?? { ...caller, mode: 0o600 };
     const mayOwn = ids === null || (mayActAs(ids, uid) && mayActAs(ids, gid));
     const owner = mayOwn ? { uid, gid, groups: null } : { ...caller, groups: null };
@@ -70,7 +87,7 @@ export class LostFound {
     const time = new Date(this.#parts.commands.now().sec * 1000).toISOString().replaceAll(":", "-").replace(".000", "");
     const name = this.#freeName(top.ino, `${time}-uid-${uid}` as Name);
     const ino = this.#make(top.ino, name, { kind: "directory", mode: 0o700, caller: { uid, gid, groups: null } });
-    const directory = { ino, names: [...top.names, name] };
+    const directory = { ino, parent: top.ino, names: [...top.names, name] };
     this.#directories.set(uid, directory);
     return directory;
   }
@@ -89,7 +106,8 @@ export class LostFound {
   /** Root may keep it private, for example after a copy from ext4. Then only root can use it. */
   #isUsable(inode: Inode | null): boolean {
     if (inode?.kind !== "directory" || inode.uid !== 0 || inode.flags !== 0) return false;
-    return inode.mode === lostFoundMode || (this.#parts.ids === null && (inode.mode & 0o022) === 0);
+    // It inherits set-group-id from the root.
+    return (inode.mode & ~setGid) === lostFoundMode || ((this.#parts.ids ?? null) === null && (inode.mode & 0o022) === 0);
   }
 
   #freeName(parent: InodeNumber, wanted: Name): Name {

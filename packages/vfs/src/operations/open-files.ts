@@ -255,7 +255,7 @@ export class OpenFiles {
 
   /** Other mounts count on the same last bytes, and after the close no program would hear of it. */
   reportAtClose(file: FileHandle): Awaitable<void> {
-    return this.#durability.mayLackSpace ? this.#sync(file) : this.report(file);
+    return this.#durability.mayLackSpace || this.#commands.borrowsBytes(file.ino) ? this.#sync(file) : this.report(file);
   }
 
   sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {

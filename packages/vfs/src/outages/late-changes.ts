@@ -109,7 +109,7 @@ export class LateChanges {
       await this.#parts.commands.redo(() => changes.first?.done(redo.redo(changes.first)));
     } catch (reason) {
       // A lost session has emptied the list, and reports that by itself.
-      if (first !== undefined && changes.first === first) redo.giveUp(first, CfsError.from(reason));
+      if (first !== undefined && changes.first === first) redo.fail(first, CfsError.from(reason));
     }
   }
 

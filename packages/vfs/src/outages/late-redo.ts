@@ -33,18 +33,17 @@ import { isSwapName } from "../operations/name-swaps.ts";
 import { hasSameContent, isAsSeen } from "../ports/basis.ts";
 import type { SeenInode } from "../ports/basis.ts";
 import type { Finding, Place } from "../ports/finding.ts";
-import type { LateChange } from "../ports/remote.ts";
+import type { LateChange, Remote } from "../ports/remote.ts";
+import { bringsData, targetOf, unknownId } from "./refused-files.ts";
 
 export interface LateRedoParts extends LostFoundParts {
-  readonly content: Pick<FileContent, "writeBytes" | "spill">;
+  readonly content: Pick<FileContent, "writeBytes" | "spill" | "inodeToWrite">;
+  readonly remote: Pick<Remote, "setAside">;
   readonly conflicts: Pick<Conflicts, "placeOf" | "notePlace" | "mustKnowName" | "leaveToFrontEnd">;
 }
 
 type ContentChange = Write | Allocate | CopyRange | SetAttributes | SetXattr;
 type Named = Pick<Link, "parent" | "name">;
-
-/** With id-mapped mounts, the kernel names the caller only when it makes an inode. */
-const unknownId = 0xffff_ffff;
 
 /** Only a reap asks for it. */
 const anyClient = "" as ClientId;
@@ -67,6 +66,8 @@ export class LateRedo {
   readonly #copies: Map<InodeNumber, InodeNumber> = new Map();
   /** By the name that later changes use: the entry that went below lost+found instead. */
   readonly #sheltered: Map<string, { readonly shelter: Shelter; readonly finding: Finding }> = new Map();
+  /** By inode: why its bytes cannot change, although no other mount has touched it. */
+  readonly #refusals: Map<InodeNumber, string> = new Map();
   readonly #findings: Set<Finding> = new Set();
   /** The change that is being redone. */
   #change!: LateChange;
@@ -113,12 +114,15 @@ export class LateRedo {
     return this.#redo(command) === true;
   }
 
-  /** Its step has failed. */
-  giveUp(change: LateChange, { code, text }: CfsError): void {
+  /** Its step has failed. A change of bytes stays on the list once, and then goes to a copy. */
+  fail(change: LateChange, { code, text }: CfsError): void {
     const { command } = change;
-    const ino = command.type === "copyRange" ? command.target : "ino" in command ? command.ino : 0;
+    const [ino, reason] = [targetOf(command), `${text} has failed (${code})`];
+    const changesBytes = command.type === "write" || command.type === "allocate" || command.type === "copyRange";
+    if (ino !== 0 && changesBytes && !this.#refusals.has(ino)) return void this.#refusals.set(ino, reason);
     const place = "parent" in command && command.name !== null ? (command as Named) : this.#parts.conflicts.placeOf(ino as InodeNumber);
-    this.#find(ino, place, `the change is lost, because ${text} has failed (${code})`);
+    this.#parts.remote.setAside?.(change, reason);
+    this.#find(ino, place, `it was not applied, because ${reason}${bringsData(command) ? "; its data goes to lost+found later" : ""}`);
     change.done(false);
   }
 
@@ -185,7 +189,7 @@ export class LateRedo {
 
   /** Returns why the present state refuses the command, or null when it is applied. */
   #try(command: ClientCommand): string | null {
-    const { state, ids } = this.#parts;
+    const { state, ids = null } = this.#parts;
     // The server would reject it, and then its data would be lost.
     if (ids !== null && needsRoot({ stateOf: () => state, orphan: () => null, clientId: anyClient, ids }, command) !== null)
       return "another mount has taken the permission away";
@@ -292,10 +296,12 @@ export class LateRedo {
 
   /** A change of the bytes of a file that others have changed goes to a file of its own. */
   #content(ino: InodeNumber, command: ContentChange): true | void {
-    const { commands } = this.#parts;
+    const { commands, content } = this.#parts;
     const { payload, release } = this.#change;
     const inode = this.#inode(ino);
-    if (inode !== null && !this.#isChanged(ino)) {
+    if (inode !== null && !this.#isChanged(ino) && !this.#refusals.has(ino)) {
+      // A server may have evicted the old bytes of a file of an origin.
+      if (command.type !== "setAttributes" || command.sizeBytes !== 0) content.inodeToWrite(ino);
       if (payload.length === 0) return this.#try(command) === null ? undefined : this.#changeCopy(ino, command);
       commands.apply(command, { parts: payload, memoryBytes: 0, release }, (command as Write).lengthBytes);
       return true;
@@ -328,7 +334,7 @@ export class LateRedo {
     this.#parts.conflicts.mustKnowName(ino);
     const place = this.#parts.conflicts.placeOf(ino);
     const did = this.#inode(ino) === null ? "deleted or replaced" : this.#lockedByOthers.has(ino) ? "locked" : "changed";
-    const reason = `another mount has ${did} the file`;
+    const reason = this.#refusals.get(ino) ?? `another mount has ${did} the file`;
     const shelter = this.#shelter(ino, place.name, caller);
     const made = this.#parts.commands.changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), this.#userOf(ino, caller)));
     this.#changed.add(ino);

@@ -110,6 +110,9 @@ export interface LateChange {
   done(isPayloadTaken: boolean): void;
 }
 
+/** A change that a mount has confirmed, and that no server will apply. */
+export type RefusedChange = Pick<LateChange, "command" | "basis" | "payload">;
+
 export interface LateList {
   /**
    * In their order. Another suspension can add some at the front, and a lost session empties it.
@@ -215,6 +218,8 @@ export interface Remote extends Partial<QuotaRemote> {
   fetchPath?(ino: InodeNumber): Promise<string | null>;
   /** Has the server note that a late change was not applied as it was made. */
   reportConflict?(path: string, result: string): void;
+  /** Copies a late change that has found no place. A session of its own saves its data. */
+  setAside?(change: RefusedChange, reason: string): void;
   /** Null while no write is open. A remote that never keeps one open leaves it out. */
   readonly openWrite?: OpenWrite | null;
   readonly openUnlink?: OpenUnlink | null;

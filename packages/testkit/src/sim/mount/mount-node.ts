@@ -182,7 +182,6 @@ export class MountNode {
       machineClock,
       logger,
       give: () => undefined,
-      ids: null,
       onConflict: (conflict: Conflict) => this.inherited.push(conflict),
     };
     const newClientId = (): ClientId => Buffer.from(names.bytes(new Uint8Array(16))).toString("hex") as ClientId;
@@ -190,7 +189,7 @@ export class MountNode {
     const pages = { reserve: () => true, release: () => undefined };
     for (;;) {
       try {
-        if (this.#left !== null) await replayKept("kept", { ...pages, memory: this.#left }, parts, options);
+        if (this.#left !== null) await replayKept("kept", { ...pages, memory: this.#left }, { ...parts, newClientId }, options);
         this.#left = this.keepsChanges ? new ArrayBuffer(keptMemoryBytes) : null;
         const kept = this.#left === null ? null : KeptChanges.over({ ...pages, memory: this.#left });
         return await SessionClient.open({ ...parts, newClientId, kept }, options);
