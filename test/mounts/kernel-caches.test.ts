@@ -62,6 +62,8 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["nor do such writes beside readers", "gaps", 2],
     ["a dirty map does not undo a direct write to its page", "beside-map", 3],
     ["maps of two mounts keep their own bytes of one page", "rows", 3],
+    ["and see each other's stores without msync", "shared-memory", 30],
+    ["SQLite in WAL mode keeps the commits of both mounts", "wal", 3],
   ])("%s", (_what, name, rounds) => expectRight("pages.py", name, isLong ? 20 * rounds : rounds));
 
   test("a new worker does not trust the size of an open file", () => expectRight("pages.py", "killed", 1, here.workerPid));

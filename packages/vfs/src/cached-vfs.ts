@@ -288,7 +288,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   }
 
   get mayBeMapped(): readonly InodeNumber[] {
-    return this.openFiles.mayBeMapped;
+    return this.entries.uses.filesWith("mappable");
   }
 
   isShared(ino: InodeNumber): boolean {

@@ -135,7 +135,7 @@ export abstract class VfsAssembly {
     [this.kernelPages, this.sizes] = [toKernel.kernelPages, sizes];
     const writing = { rangeLeases, remote, state, attempts, commands, runs, space, quotas, writtenPages, durability };
     const ranged = (this.ranged = new RangedContent({ ...writing, lastErrorOf: (ino) => this.openFiles.errors.lastOf(ino) }));
-    const kernel = { ...toKernel, sizes, pool, errors: () => this.openFiles.errors, conflicts: () => this.conflicts };
+    const kernel = { ...toKernel, sizes, pool, uses: entries.uses, errors: () => this.openFiles.errors, conflicts: () => this.conflicts };
     const content = new FileContent(
       { ...parts, ...kernel, reader, state, commands, attempts, runs, ranged, space, leases, locks, seals, quotas, lazyAtimes, origins },
       options,

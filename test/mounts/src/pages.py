@@ -11,6 +11,7 @@ import platform
 import random
 import re
 import signal
+import sqlite3
 import struct
 import sys
 import threading
@@ -311,6 +312,39 @@ def rows():
             expect(f"file {turn}", found, b"\1\2" * (size // 2))
 
 
+def shared_memory():
+    """Maps of two mounts count in turns, without msync or a lock. Readers fetch the page too, before the maps exist and later."""
+    put(f"{here}/count", bytes(2 * page))
+    readers = [os.open(f"{mount}/count", os.O_RDONLY) for mount in [here, there]]
+    for file in readers * 2:
+        os.pread(file, 8, 0)
+    maps = [mmap.mmap(os.open(f"{mount}/count", os.O_RDWR), page) for mount in [here, there]]
+    for count in range(rounds):
+        expect("the count in the map", maps[count % 2][:8], struct.pack("q", count))
+        maps[count % 2][:8] = struct.pack("q", count + 1)
+        for file in random.sample(readers, count % 3):
+            expect("the count in the file", os.pread(file, 8, 0), struct.pack("q", count + 1))
+
+
+def wal():
+    """SQLite keeps the index of its write-ahead log in a map, and never syncs that."""
+    end, confirmed = time.monotonic() + rounds, forks.RawArray("q", 4)
+    sqlite3.connect(f"{here}/base").executescript("pragma journal_mode=wal; create table notes(text)").connection.close()
+
+    def commit(rank):
+        base = sqlite3.connect(f"{[here, there][rank % 2]}/base", timeout=60, isolation_level=None)
+        while time.monotonic() < end or confirmed[rank] < 5:
+            base.execute("insert into notes values(?)", ("x" * 300,))
+            confirmed[rank] += 1
+            time.sleep(0.005)
+        base.close()
+
+    run_all(*[(commit, rank) for rank in range(4)])
+    base = sqlite3.connect(f"{there}/base")
+    expect("the check", base.execute("pragma integrity_check").fetchall(), [("ok",)])
+    expect("the commits", base.execute("select count(*) from notes").fetchone()[0], sum(confirmed))
+
+
 def cut():
     """The first read of a small file fetches its bytes. A cut in that moment must not show as zeros."""
 
@@ -469,5 +503,6 @@ def killed_in_open():
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
 cases |= {"cut-beside-aio": cut_beside_aio, "first-append": first_append, "gap": gap, "gaps": gaps}
+cases |= {"shared-memory": shared_memory, "wal": wal}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

@@ -37,21 +37,21 @@ test.each([4096, 65_536])("an append at an old end drops its pages of %i bytes a
   ),
 );
 
-test("a dirty page that a recall writes back stores only its changed bytes", () =>
+test.each([
+  { what: "a page that a map can change needs", otherFlags: 2, isDirect: false, needsIt: true },
+  { what: "a direct read does not need", otherFlags: 2, isDirect: true, needsIt: false },
+  { what: "a page of a file without such a handle does not need", otherFlags: 1, isDirect: false, needsIt: false },
+])("$what the write lease", ({ otherFlags, isDirect, needsIt }) =>
   withTwo(async (one, other) => {
-    const ino = await one.make("map");
-    const [mine, theirs] = [await one.open(ino), await other.open(ino)];
+    const ino = await other.make("map");
+    const theirs = await other.open(ino);
     await other.write(theirs, 0, "aaaa");
-    await one.read(mine, 0, 4096);
-    one.vfs.onInvalidate = (what, resolve = () => undefined) => {
-      if (what.kind !== "inode") return resolve();
-      toldBy(one);
-      Promise.resolve(one.vfs.write(mine, 0, Buffer.from("aMaa"), fromMap)).then(resolve, resolve);
-    };
-    await other.write(theirs, 3, "T");
-    await one.vfs.sync(mine, false);
-    expect(String(await other.read(theirs, 0, 9))).toBe("aMaT");
-  }));
+    await one.attributes(ino);
+    const [{ handle }] = [await one.vfs.open(ino, 0, root), await one.vfs.open(ino, otherFlags, root)];
+    (await one.vfs.read(handle, 0, 4096, { isInterrupted: false, onInterrupt: null, isDirect })).release();
+    expect(one.vfs.leases.mayChange(ino)).toBe(needsIt);
+  }),
+);
 
 test("the fsync of a writer returns when a reader's kernel has the new size", () =>
   withTwo(async (one, other) => {

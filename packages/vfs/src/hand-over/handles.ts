@@ -44,6 +44,11 @@ export function canWrite(file: FileHandle): boolean {
   return access === openWriteOnly || access === openReadWrite;
 }
 
+/** A map through which a program writes needs a handle that can read and write. */
+export function isMappable(file: FileHandle): boolean {
+  return (file.flags & openAccessMask) === openReadWrite;
+}
+
 /** Where handles outlive the process. */
 export interface HandleShelf<T> {
   readonly shelf: Shelf;

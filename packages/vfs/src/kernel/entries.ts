@@ -18,6 +18,7 @@ import type { LazyAtimes } from "../cache/lazy-atimes.ts";
 import type { OriginLooks } from "../cache/origin-looks.ts";
 import type { Awaitable, Entry } from "../ports/vfs.ts";
 import { attributesOf, hasPrivileges } from "./attributes.ts";
+import { OpenUses } from "./open-uses.ts";
 import { Validities } from "./validities.ts";
 import type { ValiditiesParts } from "./validities.ts";
 
@@ -45,6 +46,7 @@ export interface EntriesParts extends ValiditiesParts {
 
 export class Entries {
   readonly origins: OriginLooks;
+  readonly uses: OpenUses = new OpenUses();
   readonly #validities: Validities;
   readonly #lazyAtimes: LazyAtimes;
   readonly #kernelOwnsTimes: boolean;

@@ -1,12 +1,12 @@
 /**
  * Dirty pages of memory maps that the kernel writes back while this mount lacks the lease to write.
  *
- * The kernel sends whole pages, and other mounts may change their other bytes before the lease
- * comes. But the lease to read goes back only after this write-back. So the file still has the page
- * as it was read, and the mount stores only the bytes that differ from that.
+ * A map changes only pages that were fetched under that lease (file-reads.ts). But the kernel also
+ * fills whole pages for a write that still waits for it, and the lease can end in an outage
+ * (late-pages.ts).
  *
- * The lease to write may come only after the one to read has gone back, which waits for these
- * pages. So during a drop the request is answered before its bytes are stored.
+ * The lease may come only after this mount has given another one back, which waits for these pages.
+ * So during a drop the request is answered before its bytes are stored.
  * Invariant: until then, each call of this mount that could notice waits for them.
  */
 import { CfsError } from "@cfs/core";
@@ -19,7 +19,7 @@ import type { FileHandle } from "../hand-over/handles.ts";
 import type { LatchedErrors } from "../hand-over/latched-errors.ts";
 import type { Leases } from "../leases/leases.ts";
 import { mustWait } from "../ports/miss.ts";
-import type { Awaitable, ReadResult } from "../ports/vfs.ts";
+import type { Awaitable } from "../ports/vfs.ts";
 import { allPagesOf, overlap } from "./kernel-pages.ts";
 import type { KernelPages, PageRequest, Pages } from "./kernel-pages.ts";
 import type { LatePages, PageOrigin } from "./late-pages.ts";
@@ -31,8 +31,7 @@ export interface MappedWritesParts {
   readonly kernelPages: KernelPages;
   readonly latePages: LatePages;
   readonly errors: () => LatchedErrors;
-  /** These two run inside a step. */
-  readonly read: (file: FileHandle, pages: Pages) => Awaitable<ReadResult>;
+  /** It runs inside a step. */
   readonly write: (file: FileHandle, offsetBytes: number, data: Uint8Array, question: SpaceQuestion) => void;
 }
 
@@ -40,27 +39,11 @@ interface Patch {
   readonly file: FileHandle;
   readonly pages: Pages;
   readonly bytes: Uint8Array;
-  /** The pages as they were read, up to the end of the file. Null: all bytes count as changed. */
-  readonly base: Uint8Array | null;
   readonly origin: PageOrigin | null;
 }
 
 /** The kernel lets a mount have far fewer dirty pages. */
 const waitingBytesMax = 1 << 30;
-
-/** Copies the changed bytes of the patch that lie in `target`. */
-function apply({ pages, bytes, base }: Patch, target: Uint8Array, offsetBytes: number): void {
-  const shift = pages.offsetBytes - offsetBytes;
-  const end = Math.min((base ?? bytes).length, target.length - shift);
-  for (let at = Math.max(0, -shift); at < end; at++) if (bytes[at] !== base?.[at]) target[at + shift] = bytes[at] as number;
-}
-
-async function bytesOf(reading: Awaitable<ReadResult>): Promise<Uint8Array> {
-  const result = await reading;
-  const bytes = Buffer.concat(result.parts);
-  result.release();
-  return bytes;
-}
 
 export class MappedWrites {
   readonly #parts: MappedWritesParts;
@@ -129,24 +112,10 @@ export class MappedWrites {
 
   async #write(file: FileHandle, pages: Pages, bytes: Uint8Array, hurried: Promise<void>): Promise<number> {
     const origin = this.#parts.latePages.originOf(file.ino);
-    const base = await this.#baseOf(file, pages, origin);
-    if (base !== null && Buffer.compare(base, bytes.subarray(0, base.length)) === 0) return bytes.length;
-    const stored = this.#enqueue({ file, pages, bytes, base, origin });
+    const stored = this.#enqueue({ file, pages, bytes, origin });
     const isStored = await Promise.race([stored.then(() => true), hurried.then(() => false)]);
     if (!isStored) this.#parts.errors().answerFor(file.ino, stored);
     return bytes.length;
-  }
-
-  /** Null after an outage: the lease has ended before the pages were written back. */
-  async #baseOf(file: FileHandle, pages: Pages, origin: PageOrigin | null): Promise<Uint8Array | null> {
-    const { attempts, leases, kernelPages, latePages, read } = this.#parts;
-    if (this.#isAlone || !leases.isHeld(file.ino) || attempts.gate !== null || latePages.isLate(origin)) return null;
-    const earlier = this.#overlapping(pages);
-    kernelPages.filled({ kind: "writeBack", pages });
-    const base = await bytesOf(attempts.run(() => leases.runForPages(file.ino, true, () => read(file, pages))));
-    if (latePages.isLate(origin)) return null;
-    for (const [patch] of earlier) apply(patch, base, pages.offsetBytes);
-    return base;
   }
 
   #enqueue(patch: Patch): Promise<void> {
@@ -165,23 +134,12 @@ export class MappedWrites {
     return stored;
   }
 
-  /** One write for all changed bytes. A write for each run of them could be a thousand a page. */
-  #store(patch: Patch): Awaitable<void> {
-    const { commands, leases, latePages, read, write } = this.#parts;
-    const { file, pages, origin } = patch;
-    const question = newQuestion();
-    let current: { readonly tenure: object | undefined; readonly bytes: Uint8Array } | null = null;
-    return commands.change(() => {
-      if (patch.base === null && latePages.conflicts(origin)) return latePages.keepAside(origin, pages.offsetBytes, patch.bytes);
-      if (patch.base === null) return write(file, pages.offsetBytes, patch.bytes, question);
-      leases.mustAllowChange(file.ino);
-      const tenure = leases.tenureOf(file.ino);
-      if (current === null || current.tenure !== tenure) {
-        const reading = bytesOf(read(file, pages));
-        mustWait(async () => void (current = { tenure, bytes: await reading }));
-      }
-      apply(patch, current.bytes, pages.offsetBytes);
-      if (current.bytes.length > 0) write(file, pages.offsetBytes, current.bytes, question);
-    });
+  #store({ file, pages, bytes, origin }: Patch): Awaitable<void> {
+    const [{ commands, latePages, write }, question] = [this.#parts, newQuestion()];
+    return commands.change(() =>
+      latePages.conflicts(origin)
+        ? latePages.keepAside(origin, pages.offsetBytes, bytes)
+        : write(file, pages.offsetBytes, bytes, question),
+    );
   }
 }

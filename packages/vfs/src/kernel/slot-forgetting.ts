@@ -6,6 +6,7 @@
  * is dropped in another round, in which new requests wait. A drop goes around the pages of requests
  * that wait (kernel-pages.ts).
  * Invariant: a lease goes back only when the kernel has no valid page of the open files under it.
+ * If a read lease stays, so may the pages that no map can change.
  */
 import { assert, isSlotKey, slicesOf, slotOfKey, waitAtMost } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
@@ -75,18 +76,17 @@ function openOf({ references }: SlotForgettingParts, key: LeaseKey): readonly In
 export async function forgetLease(parts: SlotForgettingParts, key: LeaseKey, keep: LeaseMode, gate: PageGate): Promise<void> {
   const { clock, entries, kernelPages } = parts;
   const names = keep === "none" ? forgetTrusted(parts, key) : null;
-  // If others only read, what programs wrote through maps has to come.
-  let files = openOf(parts, key).filter((ino) => keep === "none" || entries.isOpenForWriting(ino));
+  const losingPages = (): InodeNumber[] => openOf(parts, key).filter((ino) => keep === "none" || entries.uses.has(ino, "mappable"));
+  let files = losingPages();
   if (names === null && files.length === 0) return;
   for (let stallMs = stallMsMin, round = 0; round === 0 || files.length > 0; round++) {
     const [dropping, beginMs] = [files, clock.monotonicMs()];
     const dropped = Promise.all([names, ...dropping.map((ino) => kernelPages.drop(allPagesOf(ino)))]);
     if (round > 0 && !(await endsWithin(clock, stallMs, dropped))) gate.open();
     while (!(await endsWithin(clock, deadlockMs, dropped))) for (const ino of dropping) kernelPages.unstall(ino);
-    if (keep !== "none") return;
     gate.close();
     stallMs = Math.min(Math.max(2 * (clock.monotonicMs() - beginMs), stallMsMin), stallMsMax);
-    files = openOf(parts, key).filter((ino) => kernelPages.mayHaveAny(ino));
+    files = losingPages().filter((ino) => kernelPages.mayHaveAny(ino));
   }
 }
 

@@ -22,7 +22,7 @@ import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import { pieceBytesMax } from "../commands/write-memory.ts";
 import type { WriteMemory } from "../commands/write-memory.ts";
 import type { WriteRuns } from "../commands/write-runs.ts";
-import { canWrite, openAppend, openNoAtime } from "../hand-over/handles.ts";
+import { canWrite, openAppend } from "../hand-over/handles.ts";
 import type { FileHandle } from "../hand-over/handles.ts";
 import type { LatchedErrors } from "../hand-over/latched-errors.ts";
 import { setAttributesOf } from "../kernel/attributes.ts";
@@ -32,6 +32,7 @@ import { LatePages } from "../kernel/late-pages.ts";
 import type { LatePagesParts } from "../kernel/late-pages.ts";
 import { MappedWrites } from "../kernel/mapped-writes.ts";
 import type { OpenSizes } from "../kernel/open-sizes.ts";
+import type { OpenUses } from "../kernel/open-uses.ts";
 import { SplitAppends } from "../kernel/split-appends.ts";
 import type { Leases } from "../leases/leases.ts";
 import { markOf } from "../ports/ctime-marks.ts";
@@ -58,6 +59,7 @@ export interface FileContentParts extends Pick<LatePagesParts, "conflicts" | "id
   readonly ranged: RangedContent;
   readonly kernelPages: KernelPages;
   readonly sizes: OpenSizes;
+  readonly uses: OpenUses;
   readonly pool: Pick<WriteMemory, "copy">;
   readonly errors: () => LatchedErrors;
   readonly space: SpaceGate;
@@ -131,8 +133,6 @@ export class FileContent {
       {
         ...parts,
         latePages: this.latePages,
-        read: (file, { offsetBytes, lengthBytes }) =>
-          this.reads.readAt({ ...file, flags: file.flags | openNoAtime }, offsetBytes, lengthBytes),
         write: (file, offsetBytes, data, question) => {
           this.#locks.refuseIfLost(file);
           this.#writeAt(file, offsetBytes, data, writingBack, question);

@@ -1,6 +1,9 @@
 /**
  * Reads a file: from its inode, from the writes that the mount still has, or from the server. The
  * kernel never sees bytes past the size.
+ *
+ * Invariant: a page that a map can change is fetched under the write lease. A map stores to a page
+ * without a request, whichever handle has fetched it.
  */
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
@@ -15,6 +18,7 @@ import { CutReads } from "../kernel/cut-reads.ts";
 import type { KernelPages, PageRequest } from "../kernel/kernel-pages.ts";
 import type { LatePages } from "../kernel/late-pages.ts";
 import type { MappedWrites } from "../kernel/mapped-writes.ts";
+import type { OpenUses } from "../kernel/open-uses.ts";
 import type { Leases } from "../leases/leases.ts";
 import { recordMissIn } from "../ports/miss.ts";
 import { quickError } from "../ports/quick-error.ts";
@@ -35,6 +39,7 @@ export interface FileReadsParts {
   readonly atimes: AccessTimes;
   readonly mapped: MappedWrites;
   readonly latePages: LatePages;
+  readonly uses: OpenUses;
 }
 
 /** The inode of an open file, inside a step. */
@@ -58,6 +63,7 @@ export class FileReads {
   readonly #atimes: AccessTimes;
   readonly #mapped: MappedWrites;
   readonly #latePages: LatePages;
+  readonly #uses: OpenUses;
   readonly #kernelOwnsTimes: boolean;
   /**
    * Reads of files that another mount may have cut. The kernel learns the new size from the first
@@ -78,6 +84,7 @@ export class FileReads {
     this.#atimes = parts.atimes;
     this.#mapped = parts.mapped;
     this.#latePages = parts.latePages;
+    this.#uses = parts.uses;
     this.#kernelOwnsTimes = options.kernelOwnsTimes;
   }
 
@@ -85,17 +92,18 @@ export class FileReads {
     if (offsetBytes < 0 || lengthBytes < 0) throw quickError("INVALID", `read of ${lengthBytes} bytes at ${offsetBytes}`);
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes } as const;
     file.hasRead = true;
-    // Only a kernel says that a read is not direct.
-    const mayShowZeros = wait?.isDirect === false && !this.#kernelOwnsTimes;
+    // Only a kernel says that a read is not direct. With a write-back cache it has no other mount.
+    const fillsSharedPages = wait?.isDirect === false && !this.#kernelOwnsTimes;
     const earlierSizeBytes = this.#state.peekInode(file.ino)?.inode?.sizeBytes ?? 0;
     const request: PageRequest | null = wait?.isDirect === true ? null : { pages, kind: "read", hasRun: false };
     const step = (): Awaitable<ReadResult> => {
       this.#mapped.mustBeStored(pages);
       if (request !== null) this.#kernelPages.mustFollowWrites(pages);
       const result = this.#leases.runForPages(file.ino, false, () => {
+        if (fillsSharedPages && this.#uses.has(file.ino, "mappable")) this.#leases.mustAllowChange(file.ino);
         const { sizeBytes } = openInodeOf(this.#state, file.ino);
-        const read = (): Awaitable<ReadResult> => this.readAt(file, offsetBytes, lengthBytes, wait);
-        return mayShowZeros && request !== null ? this.cuts.run(request, sizeBytes, earlierSizeBytes, read) : read();
+        const read = (): Awaitable<ReadResult> => this.#readAt(file, offsetBytes, lengthBytes, wait);
+        return fillsSharedPages && request !== null ? this.cuts.run(request, sizeBytes, earlierSizeBytes, read) : read();
       });
       if (request === null) return result;
       request.hasRun = true;
@@ -122,7 +130,7 @@ export class FileReads {
   }
 
   /** Inside a step. */
-  readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
+  #readAt(file: FileHandle, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     const inode = openInodeOf(this.#state, file.ino);
     this.#latePages.see(inode);
     const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);

@@ -23,12 +23,12 @@ import type { HandOver } from "../hand-over/hand-over.ts";
 import {
   canWrite,
   HandleTable,
+  isMappable,
   openAccessMask,
   openAppend,
   openExclusive,
   openExecute,
   openNoAtime,
-  openReadWrite,
   openTruncate,
   openWriteOnly,
 } from "../hand-over/handles.ts";
@@ -73,6 +73,9 @@ export interface OpenFilesOptions {
 }
 
 export type Created = { readonly entry: Entry; readonly file: OpenFile };
+
+/** Mounts that read a smaller file by turns lose little, and one that is alone keeps its cache. */
+const largeBytes = 1 << 20;
 
 export class OpenFiles {
   readonly #state: PartialState;
@@ -134,17 +137,16 @@ export class OpenFiles {
     );
     for (const { ino } of [...this.files.all(), ...this.directories.all()]) this.#references.addOpen(ino);
     for (const file of this.files.all()) if (canWrite(file)) this.#entries.addWriter({ ino: file.ino, sizeBytes: 0 }, !file.mustSeeWrites);
+    for (const file of this.files.all()) this.#countUses(file, 1);
     parts.content.latePages.inherit(new Set([...this.files.all()].filter((file) => this.#mayDirtyPages(file)).map(({ ino }) => ino)));
   }
 
   #mayDirtyPages(file: FileHandle): boolean {
-    return this.#options.kernelOwnsTimes ? canWrite(file) : (file.flags & openAccessMask) === openReadWrite;
+    return this.#options.kernelOwnsTimes ? canWrite(file) : isMappable(file);
   }
 
-  /** A map through which a program writes needs a handle that can read and write. */
-  get mayBeMapped(): readonly InodeNumber[] {
-    const files = [...this.files.all()].filter(({ flags }) => (flags & openAccessMask) === openReadWrite);
-    return [...new Set(files.map(({ ino }) => ino))];
+  #countUses(file: FileHandle, change: 1 | -1): void {
+    if (isMappable(file)) this.#entries.uses.count(file.ino, "mappable", change);
   }
 
   /** Those of the files that have a reader and no writer. An unused handle for both is neither. */
@@ -233,6 +235,7 @@ export class OpenFiles {
     this.#spread.closed(handle, this.#state.peekInode(file.ino)?.inode?.sizeBytes);
     if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
     if (!this.#entries.isOpenForWriting(file.ino)) this.#writingSinceMs.delete(file.ino);
+    this.#countUses(file, -1);
     this.#references.removeOpen(file.ino);
     return file;
   }
@@ -349,7 +352,10 @@ export class OpenFiles {
     // read by way of the page cache ends at the size that the kernel knows: it drops a newer one
     // that comes while it is told to forget the file.
     // A writer that has only a read lease may be one of many, whose pages would go at once.
-    const isShared = this.#leases.isContested(ino) || ((flags & openAccessMask) === openWriteOnly && !this.#leases.mayChange(ino));
+    const lacksLease = !this.#leases.mayChange(ino);
+    // The pages of a mappable file need the write lease, so its readers would take turns.
+    const needsLease = isMappable(opened) ? inode.sizeBytes >= largeBytes : (flags & openAccessMask) === openWriteOnly;
+    const isShared = this.#leases.isContested(ino) || (needsLease && lacksLease);
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
@@ -360,7 +366,10 @@ export class OpenFiles {
     // A direct write leaves older pages valid before Linux 6.6, and where the kernel's offset of an
     // append is wrong. The front end knows only the pages that come from now on.
     const mayLeavePages = (direct || mustSeeWrites) && canWrite(opened) && (isShared || !this.#options.mayMapDirect());
-    const keepCache = this.#hasPages(opened) && !mustSeeReads && !isExecuted && !mayLeavePages;
+    // A map of this handle could change the pages that readers have fetched under a read lease.
+    const mayChangeUnleased = isMappable(opened) && lacksLease;
+    const keepCache = this.#hasPages(opened) && !mustSeeReads && !isExecuted && !mayLeavePages && !mayChangeUnleased;
+    this.#countUses(opened, 1);
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
   }
 
