@@ -1,5 +1,5 @@
 /** What is seen of other processes, and what is not. */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
@@ -31,6 +31,16 @@ test("the ids of a thread are those that it uses for files", async () => {
   await once(child.stdout, "data");
   expect(idsOf(child.pid ?? 0)).toEqual({ uid: 1234, gid: 5678 });
 });
+
+test.skipIf(process.geteuid?.() !== 0)(
+  "root without the right to trace does not count on stacks, although it can read its own",
+  () => {
+    const script = `console.log((await import(${JSON.stringify(new URL("callers.ts", import.meta.url).href)})).canReadStacks())`;
+    const node = [process.execPath, "--conditions=cfs-source", "--no-warnings", "--input-type=module", "--eval", script];
+    expect(execFileSync("setpriv", ["--bounding-set=-sys_ptrace", ...node], { encoding: "utf8" })).toBe("false\n");
+  },
+  60_000,
+);
 
 test("few stacks stay open, and none of a thread that was seen to have ended", async () => {
   const children = Array.from({ length: 40 }, () => spawn("sleep", ["60"], { stdio: "ignore" }));

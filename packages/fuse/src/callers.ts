@@ -4,11 +4,18 @@
  * A request names its thread by the number that it has in the process namespace of whoever mounted:
  * 0 for a thread outside of it. /proc may belong to another namespace, where the same number is
  * another process; then nothing is read there. Null always means: it cannot be seen from here.
+ * Stacks and calls are read by the rules of guarded-proc.ts: a function that asks for them and
+ * returns no promise is only for the dispatch of a synchronous request.
  * Source: proc_pid_status(5), credentials(7), pid_namespaces(7); fuse_get_req() in fs/fuse/dev.c.
  */
-import { closeSync, openSync, readFileSync, readlinkSync, readSync } from "node:fs";
+import { readFileSync, readlinkSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import { andThen } from "@cfs/vfs";
+import type { Awaitable } from "@cfs/vfs";
+import { readAside, readOfSleeper } from "./guarded-proc.ts";
+import type { GuardedFile } from "./guarded-proc.ts";
 import { openFlag } from "./protocol.ts";
 
 let isProcOfOurNamespace: boolean | null = null;
@@ -51,7 +58,7 @@ export function idsOf(threadId: number): { readonly uid: number; readonly gid: n
 }
 
 /** Bits of capabilities(7). */
-const capability = { fowner: 1n << 3n, sysAdmin: 1n << 21n };
+const capability = { fowner: 1n << 3n, sysPtrace: 1n << 19n, sysAdmin: 1n << 21n };
 
 /** Whether it has CAP_SYS_ADMIN. */
 export function isAdministrator(threadId: number): boolean | null {
@@ -77,64 +84,55 @@ function hasCapability(threadId: number, bit: bigint): boolean | null {
   }
 }
 
-/** Whether `isWalkingPath` can know anything. */
+function lookNow(threadId: number, name: GuardedFile): string | null {
+  return threadId > 0 && isOurProc() ? readOfSleeper(threadId, name) : null;
+}
+
+function lookAside(threadId: number, name: GuardedFile, clock: Clock): Awaitable<string | null> {
+  return threadId > 0 && isOurProc() ? readAside(threadId, name, clock) : null;
+}
+
+/** Yama's strictest setting forbids even root to trace a process. */
+function isTracingForbidden(): boolean {
+  try {
+    return readFileSync("/proc/sys/kernel/yama/ptrace_scope", "latin1").trim() === "3";
+  } catch {
+    // The kernel has no Yama.
+    return false;
+  }
+}
+
+/** Whether `isWalkingPath` knows all callers. A process needs no right to trace itself. */
 export function canReadStacks(): boolean {
-  return isOurProc() && readProc("self", "stack") !== null;
+  return hasCapability(process.pid, capability.sysPtrace) === true && !isTracingForbidden() && readProc("self", "stack") !== null;
 }
 
 /**
  * Whether the thread waits for us while it resolves a path, so that it holds no lock of a
  * directory. Only root may read the stack, and only a thread that sleeps has a whole one.
  */
-export function isWalkingPath(threadId: number): boolean | null {
-  const stack = threadId > 0 && isOurProc() ? readProc(threadId, "stack") : null;
-  if (stack === null || !/fuse_.*(syscall|ret_from_fork)/s.test(stack)) return null;
-  return /link_path_walk|(path|filename)_(lookup|parent)at/.test(stack);
+export function isWalkingPath(threadId: number, clock: Clock): Awaitable<boolean | null> {
+  return andThen(lookAside(threadId, "stack", clock), (stack) =>
+    stack === null || !/fuse_.*(syscall|ret_from_fork)/s.test(stack)
+      ? null
+      : /link_path_walk|(path|filename)_(lookup|parent)at/.test(stack),
+  );
 }
 
-const stackBytes = Buffer.alloc(4096);
 /** A thread that has just sent its request may still be running, and then shows no stack. */
 const stackReadsMax = 16;
-/** By thread, the oldest first. To open such a file costs more than to read it. */
-const openStacks = new Map<number, number>();
-const openStacksMax = 32;
-
-function readStack(threadId: number): string {
-  const known = openStacks.get(threadId);
-  const file = known ?? openSync(`/proc/${threadId}/stack`, "r");
-  openStacks.set(threadId, file);
-  if (openStacks.size > openStacksMax) closeStack(openStacks.keys().next().value as number);
-  try {
-    return stackBytes.toString("latin1", 0, readSync(file, stackBytes, 0, stackBytes.length, 0));
-  } catch (reason) {
-    closeStack(threadId);
-    if (known === undefined) throw reason;
-    // The file stays bound to a thread that has ended, and a new one can have its number.
-    return readStack(threadId);
-  }
-}
-
-function closeStack(threadId: number): void {
-  closeSync(openStacks.get(threadId) as number);
-  openStacks.delete(threadId);
-}
 
 /**
  * Whether the GETATTR of this thread only serves a check of permissions. The request of stat(2)
  * looks the same. False if it cannot be seen. Source: fuse_permission() in fs/fuse/dir.c.
  */
 export function isCheckingRights(threadId: number): boolean {
-  if (threadId <= 0 || !isOurProc()) return false;
-  try {
-    for (let count = 0; count < stackReadsMax; count++) {
-      const verdict = rightsInStack(readStack(threadId));
-      if (verdict !== null) return verdict;
-    }
-    return false;
-  } catch {
-    // The thread has ended, or this process may not see its stack.
-    return false;
+  for (let count = 0; count < stackReadsMax; count++) {
+    const stack = lookNow(threadId, "stack");
+    const verdict = stack === null ? false : rightsInStack(stack);
+    if (verdict !== null) return verdict;
   }
+  return false;
 }
 
 /** Null if the stack does not show a thread inside FUSE. */
@@ -163,43 +161,58 @@ const calls = (
   } as Record<string, { lseek: number; looks: number[]; truncates: number[]; writes: number[]; pwritev2: number }>
 )[process.arch];
 
-/** Number and arguments of the call in which the thread sleeps. It needs the right to trace it. */
-function callOf(threadId: number, readsMax: number): readonly string[] | null {
-  let line: string | null = null;
-  if (threadId <= 0 || !isOurProc()) return null;
-  for (let count = 0; count < readsMax && (count === 0 || line?.startsWith("running") === true); count++)
-    line = readProc(threadId, "syscall");
+/** The number and the arguments of a system call. */
+type Call = readonly string[] | null;
+
+function isRunning(line: string | null): boolean {
+  return line?.startsWith("running") === true;
+}
+
+/** The call in which the thread sleeps. It needs the right to trace it. */
+function callOf(threadId: number, readsMax: number): Call {
+  let line = lookNow(threadId, "syscall");
+  for (let count = 1; count < readsMax && isRunning(line); count++) line = lookNow(threadId, "syscall");
   return line?.split(" ") ?? null;
 }
 
 /** Whether the thread that has sent a truncate is inside a write, and not inside ftruncate(2). */
 export function isInWrite(threadId: number): boolean | null {
   const number = Number(callOf(threadId, stackReadsMax)?.[0]);
-  const stack = threadId > 0 && isOurProc() ? (readProc(threadId, "stack") ?? "") : "";
+  const stack = lookNow(threadId, "stack") ?? "";
   if (/ fuse_(direct_IO|do_truncate)\b/.test(stack)) return true;
   if (/ (fuse_setattr|notify_change)\b/.test(stack) || calls?.truncates.includes(number) === true) return false;
   return calls?.writes.includes(number) === true ? true : null;
 }
 
 /** Whether the thread holds the lock of its file. lseek does, and open, read and stat do not. */
-export function holdsFileLock(threadId: number): boolean | null {
-  const number = Number(callOf(threadId, stackReadsMax)?.[0]);
-  return number === calls?.lseek ? true : calls?.looks.includes(number) === true ? false : null;
+export function holdsFileLock(threadId: number, clock: Clock): Awaitable<boolean | null> {
+  return andThen(callAside(threadId, clock), (call) => {
+    const number = Number(call?.[0]);
+    return number === calls?.lseek ? true : calls?.looks.includes(number) === true ? false : null;
+  });
 }
 
 /** RWF_APPEND and RWF_NOAPPEND of pwritev2(2). */
 const callFlag = { append: 0x10, noAppend: 0x20 };
 const nap = new Int32Array(new SharedArrayBuffer(4));
 const napsMax = 200;
+const asideNapsMax = 20;
 
 /** A thread that waits for a core shows its stack, and its arguments only when it sleeps. */
-function callWhenAsleep(threadId: number): readonly string[] | null {
+function callWhenAsleep(threadId: number): Call {
   let call = callOf(threadId, 1);
   for (let count = 0; count < napsMax && call?.[0]?.startsWith("running") === true; count++) {
     Atomics.wait(nap, 0, 0, 0.1);
     call = callOf(threadId, 1);
   }
   return call;
+}
+
+/** The same off the event loop. `napsLeft` times it waits for a thread that is running. */
+function callAside(threadId: number, clock: Clock, napsLeft: number = asideNapsMax): Awaitable<Call> {
+  return andThen(lookAside(threadId, "syscall", clock), (line) =>
+    isRunning(line) && napsLeft > 0 ? pause(clock, 1).then(() => callAside(threadId, clock, napsLeft - 1)) : (line?.split(" ") ?? null),
+  );
 }
 
 /** Whether the thread is in a write whose first argument is a descriptor with O_APPEND. */
@@ -211,22 +224,31 @@ export function isAppending(threadId: number): boolean {
 }
 
 /**
- * What the flags of the thread's call say about its WRITE. The request has only those of the file.
+ * What the flags of the thread's call say about its WRITE through the page cache. The request has
+ * only those of the file.
  */
 export function appendsByCall(threadId: number): boolean | null {
-  let call = callOf(threadId, 2);
-  if (call?.[0]?.startsWith("running") === true && !isOutsidePwritev2(threadId)) call = callWhenAsleep(threadId);
+  const call = callOf(threadId, 2);
+  return appendsBy(isRunning(call?.[0] ?? null) && mayBeInPwritev2(lookNow(threadId, "stack")) ? callWhenAsleep(threadId) : call);
+}
+
+/** The same for a direct WRITE. That may be an AIO, whose thread has gone on. */
+export function appendsByDirectCall(threadId: number, clock: Clock): Awaitable<boolean | null> {
+  return andThen(callAside(threadId, clock, 0), (call) => {
+    if (!isRunning(call?.[0] ?? null)) return appendsBy(call);
+    return andThen(lookAside(threadId, "stack", clock), (stack) =>
+      mayBeInPwritev2(stack) ? andThen(callAside(threadId, clock), appendsBy) : null,
+    );
+  });
+}
+
+function appendsBy(call: Call): boolean | null {
   const flags = calls !== undefined && Number(call?.[0]) === calls.pwritev2 ? Number(call?.[6]) : 0;
   return (flags & callFlag.append) !== 0 ? true : (flags & callFlag.noAppend) !== 0 ? false : null;
 }
 
-function isOutsidePwritev2(threadId: number): boolean {
-  try {
-    return !/pwritev|vfs_writev/.test(readStack(threadId));
-  } catch {
-    // The thread has ended, or this process may not see its stack.
-    return true;
-  }
+function mayBeInPwritev2(stack: string | null): boolean {
+  return stack !== null && /pwritev|vfs_writev/.test(stack);
 }
 
 /**

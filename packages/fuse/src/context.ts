@@ -41,6 +41,7 @@ export interface Context {
   readonly maxReadBytes: number;
   readonly maxWriteBytes: number;
   readonly pageBytes: number;
+  readonly folioBytesMax: number;
   /** See `SessionOptions.isCheckingRights`. */
   readonly isCheckingRights: (threadId: number) => boolean;
   /** Its ids may be `unnamedId`, except in requests that make something. */

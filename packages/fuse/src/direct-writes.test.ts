@@ -18,16 +18,16 @@ function start(waitingMax = 10): { writes: DirectWrites; drops: { range: number[
 test("is answered at once where nobody has read through the page cache", () => {
   const { writes, drops } = start();
   writes.cached(ino, 3 * mib, 4096);
-  expect(writes.answer(ino, 0, 4096)).toBe(4096);
-  expect(writes.answer(ino, 4 * mib, 4096)).toBe(4096);
+  expect(writes.answer(ino, () => 0, 4096)).toBe(4096);
+  expect(writes.answer(ino, () => 4 * mib, 4096)).toBe(4096);
   expect(drops).toEqual([]);
 });
 
 test("waits until the pages are dropped; the next one does not, until somebody reads again", async () => {
   const { writes, drops } = start();
   writes.cached(ino, 0, 4 * mib);
-  const answered = writes.answer(ino, 2 * mib - 1, 2);
-  const neighbour = writes.answer(ino, 2 * mib, 4096);
+  const answered = writes.answer(ino, () => 2 * mib - 1, 2);
+  const neighbour = writes.answer(ino, () => 2 * mib, 4096);
   expect(drops.map(({ range }) => range)).toEqual([
     [mib, 2 * mib],
     [2 * mib, mib],
@@ -36,14 +36,14 @@ test("waits until the pages are dropped; the next one does not, until somebody r
   writes.cached(ino, mib, 4096);
   for (const { done } of drops) done();
   expect(await Promise.all([answered, neighbour])).toEqual([2, 4096]);
-  expect(writes.answer(ino, 2 * mib, 4096)).toBe(4096);
-  expect(writes.answer(ino, mib, 4096)).toBeInstanceOf(Promise);
+  expect(writes.answer(ino, () => 2 * mib, 4096)).toBe(4096);
+  expect(writes.answer(ino, () => mib, 4096)).toBeInstanceOf(Promise);
 });
 
 test("a read while the write was under way counts", async () => {
   const { writes, drops } = start();
   let write = (_count: number): void => undefined;
-  const answered = writes.answer(ino, 0, new Promise((resolve) => (write = resolve)));
+  const answered = writes.answer(ino, () => 0, new Promise((resolve) => (write = resolve)));
   writes.cached(ino, 0, 4096);
   write(4096);
   await turn();
@@ -54,7 +54,7 @@ test("a read while the write was under way counts", async () => {
 test("no more answers wait than allowed: the kernel may need one of them to read the page that it waits for", () => {
   const { writes, drops } = start(2);
   writes.cached(ino, 0, mib);
-  expect([1, 2, 3].map((count) => writes.answer(ino, 0, count) instanceof Promise)).toEqual([true, true, false]);
+  expect([1, 2, 3].map((count) => writes.answer(ino, () => 0, count) instanceof Promise)).toEqual([true, true, false]);
   expect(drops.length).toBe(3);
 });
 
@@ -64,11 +64,11 @@ test("what was read of a file that nobody has open for writing does not matter",
   closeFile();
   writes.released(ino);
   writes.cached(ino, 0, 4096);
-  expect(writes.answer(ino, 0, 4096)).toBe(4096);
+  expect(writes.answer(ino, () => 0, 4096)).toBe(4096);
 });
 
 test("a file of which very much was read counts as cached everywhere", () => {
   const { writes } = start();
   writes.cached(ino, 0, 65_536 * mib);
-  expect(writes.answer(ino, 100_000 * mib, 4096)).toBeInstanceOf(Promise);
+  expect(writes.answer(ino, () => 100_000 * mib, 4096)).toBeInstanceOf(Promise);
 });

@@ -73,13 +73,13 @@ export class DirectWrites {
   }
 
   /**
-   * The count of a direct write, when it may be answered. `offsetBytes`: null when it may be
-   * anywhere in the file.
+   * The count of a direct write, when it may be answered. `placeOf` returns its offset once it is
+   * written, or null when it may be anywhere in the file.
    */
-  answer(ino: InodeNumber, offsetBytes: number | null, writing: Awaitable<number>): Awaitable<number> {
+  answer(ino: InodeNumber, placeOf: () => number | null, writing: Awaitable<number>): Awaitable<number> {
     // Until it is written others may still read old bytes.
-    if (writing instanceof Promise) return writing.then((count) => this.#written(ino, offsetBytes, count));
-    return this.#written(ino, offsetBytes, writing);
+    if (writing instanceof Promise) return writing.then((count) => this.#written(ino, placeOf(), count));
+    return this.#written(ino, placeOf(), writing);
   }
 
   #written(ino: InodeNumber, offsetBytes: number | null, lengthBytes: number): Awaitable<number> {

@@ -11,5 +11,6 @@ export { FuseSession } from "./session.ts";
 export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { forgetInheritedCaches } from "./inherited-caches.ts";
+export { expiresLoosely, folioBytesMaxOf } from "./kernel-traits.ts";
 export { KeptRequests } from "./kept-requests.ts";
 export { typeBitsByKind } from "./protocol.ts";

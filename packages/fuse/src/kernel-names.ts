@@ -13,6 +13,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { handOverAreas } from "@cfs/vfs";
 import type { Awaitable, Entry, HandOver, Vfs } from "@cfs/vfs";
 import type { KernelSizes } from "./kernel-sizes.ts";
+import { expiresLoosely } from "./kernel-traits.ts";
 import { NameExpiry, type NameExpiryParts } from "./name-expiry.ts";
 import { type NameRecord, NameTable, tableBytesDefault } from "./name-table.ts";
 import { Restarts, type Verdict } from "./restarts.ts";
@@ -41,15 +42,6 @@ const missingMsMax = 60_000;
 const presentMsMax = 86_400_000;
 /** The kernel counts the time of a name from when the caller runs again. */
 const lateMs = 60_000;
-
-/**
- * Linux 6.19 to 7.1 looks for the name before it takes the lock of the directory, and does not
- * expire missing names (commit c9ba789dad15, reverted in 7.2).
- */
-function expiresLoosely(kernelRelease: string): boolean {
-  const [major = 0, minor = 0] = kernelRelease.split(".").map((part) => Number.parseInt(part, 10));
-  return (major === 6 && minor >= 19) || (major === 7 && minor < 2);
-}
 
 export class KernelNames {
   readonly restarts: Restarts;
@@ -158,7 +150,8 @@ export class KernelNames {
 
   /** After a FORGET. The kernel has no names of an inode that it does not know. */
   forgotten(ino: InodeNumber): void {
-    if (this.#tracked === null || ino < 0 || this.#parts.vfs.lookupCount?.(ino) !== 0) return;
+    if (ino < 0 || this.#parts.vfs.lookupCount?.(ino) !== 0) return;
+    if (this.#tracked === null) return;
     const { table } = this.#tracked;
     for (const record of table.ownedBy(ino)) table.drop(record);
   }

@@ -9,7 +9,9 @@
  *
  * The message leaves an empty page that splits the next read-ahead. After a cut, the kernel could
  * then take the end from the wrong part. It also voids the replies that would lower the size. So it
- * is sent only if the size may have grown.
+ * is sent only if the size may have grown. A reader of that page can also be stopped with it in its
+ * hands, and take its zeros for later bytes (filemap_read_folio in mm/filemap.c). So the page is
+ * dropped again where that does no harm.
  *
  * A write can leave wrong pages until it is answered: the zeros behind the old end, or an append
  * at the wrong place. The new size would let programs read them. So it waits for such writes.
@@ -22,15 +24,16 @@
  * the size yet.
  */
 import { waitAtMost } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
+import type { Notice } from "./invalidate.ts";
 import { LastPages, lockMsMax } from "./last-pages.ts";
 import type { LastPagesParts } from "./last-pages.ts";
 
 export interface KernelSizesParts extends LastPagesParts {
-  readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting" | "knownSizeBytes">;
-  readonly holdsFileLock: (threadId: number) => boolean | null;
+  readonly vfs: Pick<Vfs, "isShared" | "isOpen" | "isOpenForWriting" | "knownSizeBytes" | "mayDropLastPage">;
+  readonly holdsFileLock: (threadId: number, clock: Clock) => Awaitable<boolean | null>;
   readonly directWrites: Pick<DirectWrites, "mayLeavePages">;
 }
 
@@ -51,6 +54,8 @@ export class KernelSizes {
   readonly #writes: Map<InodeNumber, Map<Promise<unknown>, boolean>> = new Map();
   /** Open files to which a program has appended through the page cache. */
   readonly #appended: Set<InodeNumber> = new Set();
+  /** Those of them with an append whose request has not come. */
+  readonly #begun: Map<InodeNumber, PromiseWithResolvers<void>> = new Map();
 
   /** Of files that are open for writing: the thread of the last direct write. */
   readonly #directWriters: Map<InodeNumber, number> = new Map();
@@ -72,6 +77,20 @@ export class KernelSizes {
 
   appendsThroughCache(ino: InodeNumber): void {
     this.#appended.add(ino);
+    this.#begun.get(ino)?.resolve();
+    this.#begun.delete(ino);
+  }
+
+  /**
+   * An append through the page cache has chosen its offset, and waits for `answer`. Not each kernel
+   * lets a message wait for its lock. So no size rises until its request has had time to come.
+   */
+  appendBegins(ino: InodeNumber, answer: Promise<unknown>): void {
+    const sent = this.#begun.get(ino) ?? Promise.withResolvers<void>();
+    const ended = Promise.allSettled([answer]).then(() => waitAtMost(this.#parts.clock, lockMsMax, sent.promise));
+    this.#appended.add(ino);
+    this.#begun.set(ino, sent);
+    this.#note(ino, false, ended);
   }
 
   writesDirectly(ino: InodeNumber, threadId: number): void {
@@ -100,12 +119,15 @@ export class KernelSizes {
 
   /** Notes a direct write, or an append through the page cache. Returns `answer`. */
   writing(ino: InodeNumber, isDirect: boolean, answer: Awaitable<number>): Awaitable<number> {
-    if (!(answer instanceof Promise)) return answer;
+    if (answer instanceof Promise) this.#note(ino, isDirect, answer);
+    return answer;
+  }
+
+  #note(ino: InodeNumber, isDirect: boolean, answer: Promise<unknown>): void {
     const writes = this.#writes.get(ino) ?? new Map<Promise<unknown>, boolean>();
     const end = (): void => void (writes.delete(ended) && writes.size === 0 && this.#writes.delete(ino));
     const ended: Promise<void> = answer.then(end, end);
     this.#writes.set(ino, writes.set(ended, isDirect));
-    return answer;
   }
 
   #inTheWay(ino: InodeNumber): Promise<unknown>[] {
@@ -169,8 +191,8 @@ export class KernelSizes {
     const { clock, holdsFileLock } = this.#parts;
     let isRaised = false;
     const raised = raising.then(() => void (isRaised = true));
-    if (holdsFileLock(threadId) !== true) await waitAtMost(clock, lockMsMax, raised);
-    if (isRaised || holdsFileLock(threadId) === false) return raised;
+    if ((await holdsFileLock(threadId, clock)) !== true) await waitAtMost(clock, lockMsMax, raised);
+    if (isRaised || (await holdsFileLock(threadId, clock)) === false) return raised;
     await Promise.all(this.#inTheWay(ino));
     const sizeBytes = this.#known.get(ino)?.sizeBytesMin ?? 0;
     if (sizeBytes > 0) await this.#sendNow(ino, sizeBytes);
@@ -187,13 +209,31 @@ export class KernelSizes {
   }
 
   #sendNow(ino: InodeNumber, sizeBytes: number, uncovers = false): Promise<void> {
-    const { invalidator } = this.#parts;
-    const raising = uncovers ? this.lastPages.uncover(ino, sizeBytes) : invalidator.invalidate({ kind: "size", ino, sizeBytes });
+    const { vfs, invalidator, pageBytes } = this.#parts;
+    const raised = uncovers ? this.lastPages.uncover(ino, sizeBytes) : invalidator.invalidate({ kind: "size", ino, sizeBytes });
+    const offsetBytes = Math.floor((sizeBytes - 1) / pageBytes) * pageBytes;
+    const lastPage = { kind: "pages", ino, offsetBytes, lengthBytes: pageBytes, lane: "unlessLocked" } as const;
+    const raising = raised.then(() => (vfs.mayDropLastPage?.(ino, sizeBytes) === true ? invalidator.invalidate(lastPage) : undefined));
     const all: Promise<unknown> = Promise.all([this.#raises.get(ino), raising]).then(
       () => this.#raises.get(ino) === all && this.#raises.delete(ino),
     );
     this.#raises.set(ino, all);
     return raising;
+  }
+
+  /** Before a lease goes back, the raises under way must arrive. Later one could undo a cut. */
+  afterRaises(what: Notice, told: Promise<void>): Promise<void> {
+    const raises = what.kind === "inode" || (what.kind === "pages" && what.lengthBytes === 0) ? this.#raises.get(what.ino) : undefined;
+    return raises === undefined ? told : raises.then(() => told);
+  }
+
+  /**
+   * For a direct append whose pages are gone, and whose caller still holds the lock of the file.
+   * The kernel would put the next one at `endBytes`, also if this one has landed behind that.
+   */
+  appended(ino: InodeNumber, endBytes: number): Promise<void> | null {
+    const sizeBytes = this.#parts.vfs.knownSizeBytes?.(ino) ?? 0;
+    return sizeBytes > endBytes ? this.#sendNow(ino, sizeBytes) : null;
   }
 
   /**
@@ -213,6 +253,8 @@ export class KernelSizes {
     const [{ vfs, invalidator }, raise] = [this.#parts, { ino, sizeBytes: wantedBytes }];
     this.#waiting.add(raise);
     await Promise.all(this.#inTheWay(ino));
+    // An append that had only begun has sent its request by now.
+    if (this.#mayBeMisplaced(ino)) await Promise.all(this.#inTheWay(ino));
     const uncovers = vfs.isOpenForWriting(ino) && vfs.isShared(ino) && this.lastPages.areHidden(ino, raise.sizeBytes);
     if (uncovers && !this.#mayBeMisplaced(ino)) await this.lastPages.passWrites(ino).then(() => Promise.all(this.#inTheWay(ino)));
     this.#waiting.delete(raise);
@@ -264,6 +306,7 @@ export class KernelSizes {
     }
     if (this.#appended.size + this.#directWriters.size === 0 || this.#parts.vfs.isOpenForWriting(ino)) return;
     this.#appended.delete(ino);
+    this.#begun.delete(ino);
     this.#directWriters.delete(ino);
   }
 }

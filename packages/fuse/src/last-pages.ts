@@ -83,21 +83,24 @@ export class LastPages {
     return wasRefilled;
   }
 
-  /** The answer to a write of a shared file, when the size may pass what it has zeroed. */
-  writing(ino: InodeNumber, offsetBytes: number, isDirect: boolean, answer: Awaitable<number>): Awaitable<number> {
+  /**
+   * The answer to a write of a shared file, when the size may pass what it has zeroed.
+   * `mayBeParallel`: it is direct and no append, so its caller may not hold the lock of the file.
+   */
+  writing(ino: InodeNumber, offsetBytes: number, mayBeParallel: boolean, answer: Awaitable<number>): Awaitable<number> {
     const end = this.#endOf(ino);
     const places = [end.sizeBytesMin, end.formerBytes ?? Infinity].filter((at) => at < Math.min(offsetBytes, end.readEndBytes));
     end.formerBytes = null;
     const written = (count: number): number => {
       // Only then does the caller keep the lock until the kernel has the new size.
-      if (!isDirect) end.sizeBytesMin = Math.max(end.sizeBytesMin, offsetBytes + count);
+      if (!mayBeParallel) end.sizeBytesMin = Math.max(end.sizeBytesMin, offsetBytes + count);
       return count;
     };
     if (places.length + end.raises.size === 0 && !(answer instanceof Promise)) return written(answer);
     const drops = places.map((at) => this.#parts.invalidator.invalidate(this.#dropOf(ino, at)));
     // A write that fails has zeroed them too.
     const safe = Promise.allSettled([answer, ...drops]).then(async () => written(await answer));
-    return isDirect ? safe : this.holding(ino, safe);
+    return mayBeParallel ? safe : this.holding(ino, safe);
   }
 
   /**

@@ -10,6 +10,7 @@
  */
 import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
+import type { Awaitable } from "@cfs/vfs";
 import type { Invalidator } from "./invalidate.ts";
 import type { NameRecord, NameTable } from "./name-table.ts";
 import type { KnownName } from "./restarts.ts";
@@ -18,7 +19,7 @@ import { WalkGate } from "./walk-gate.ts";
 export interface NameExpiryParts {
   readonly invalidator: Pick<Invalidator, "invalidate" | "expireNames">;
   readonly clock: Clock;
-  readonly isWalkingPath: (threadId: number) => boolean | null;
+  readonly isWalkingPath: (threadId: number, clock: Clock) => Awaitable<boolean | null>;
   /** A request other than GETATTR for this directory waits for the Vfs. */
   readonly hasRequestIn: (directory: InodeNumber) => boolean;
 }

@@ -1,7 +1,8 @@
 /** Options of a session: what each means, its unit, default and range. */
 import { release } from "node:os";
 import { setImmediate } from "node:timers/promises";
-import { CfsError, kernelPageBytes, type IdRange } from "@cfs/core";
+import { CfsError, type Clock, kernelPageBytes, type IdRange } from "@cfs/core";
+import type { Awaitable } from "@cfs/vfs";
 import type { Awaited } from "./awaited-change.ts";
 import { canReadStacks, isCheckingRights, isDying, isInWrite, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
@@ -71,7 +72,7 @@ export interface SessionOptions {
    */
   readonly isDying?: (threadId: number) => boolean | null;
   /** Whether a thread is resolving a path; null when it cannot be seen. Default: as /proc says. */
-  readonly isWalkingPath?: (threadId: number) => boolean | null;
+  readonly isWalkingPath?: (threadId: number, clock: Clock) => Awaitable<boolean | null>;
   /** Whether its GETATTR only serves a check of permissions. Default: as /proc says. */
   readonly isCheckingRights?: (threadId: number) => boolean;
   /** Whether the truncate of a thread is part of a write; null if unknown. Default: asks /proc. */

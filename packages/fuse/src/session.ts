@@ -26,6 +26,7 @@ import { Invalidator } from "./invalidate.ts";
 import type { KeptRequests } from "./kept-requests.ts";
 import { KernelNames } from "./kernel-names.ts";
 import { KernelSizes } from "./kernel-sizes.ts";
+import { folioBytesMaxOf } from "./kernel-traits.ts";
 import { afterChange } from "./made-changes.ts";
 import { givesBack, operations } from "./operations/table.ts";
 import { completeOptions, type SessionOptions } from "./options.ts";
@@ -34,6 +35,7 @@ import { ReaderCloses } from "./reader-closes.ts";
 import { Replies } from "./replies.ts";
 import { keyOf, Request } from "./request.ts";
 import { RequestCallers } from "./request-callers.ts";
+import { countsByName, type SessionStatistics } from "./session-statistics.ts";
 import { UnreturnedWrites } from "./unreturned-writes.ts";
 
 export interface SessionParts {
@@ -43,18 +45,6 @@ export interface SessionParts {
   readonly logger: Logger;
   /** Under a supervisor. All requests of `device` pass it. */
   readonly kept?: KeptRequests | undefined;
-}
-
-export interface SessionStatistics {
-  readonly requests: number;
-  readonly replies: number;
-  readonly batches: number;
-  readonly pending: number;
-  readonly interrupted: number;
-  readonly malformed: number;
-  readonly refused: number;
-  /** Requests by the name of their operation, those that came. */
-  readonly byOperation: Readonly<Record<string, number>>;
 }
 
 /** A request whose answer is promised. */
@@ -68,6 +58,8 @@ interface Pending {
   readonly isGivenUpByTheDying: boolean;
   isAnswered: boolean;
 }
+
+type Failed = Pick<Pending, "low" | "upper" | "name" | "node" | "threadId">;
 
 export class FuseSession {
   /** What was negotiated; rejects when the session ends before. */
@@ -165,6 +157,7 @@ export class FuseSession {
       maxReadBytes,
       maxWriteBytes: this.#options.maxWriteBytes,
       pageBytes: this.#options.pageBytes,
+      folioBytesMax: folioBytesMaxOf(kernelRelease, this.#options.pageBytes),
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.invalidate(what),
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
@@ -214,9 +207,10 @@ export class FuseSession {
    * invalidate.ts.
    */
   invalidate(what: Invalidation): Promise<void> {
-    if (what.kind === "size" && what.isOfAppend !== true) return this.#context.sizes.raise(what.ino, what.sizeBytes) ?? Promise.resolve();
-    if (what.kind === "names") return this.#context.names.expire("all");
-    return what.kind === "namesOf" ? this.#context.names.expire(what.ino) : this.#invalidator.invalidate(what);
+    const { names, sizes } = this.#context;
+    if (what.kind === "size" && what.isOfAppend !== true) return sizes.raise(what.ino, what.sizeBytes) ?? Promise.resolve();
+    if (what.kind === "names") return names.expire("all");
+    return what.kind === "namesOf" ? names.expire(what.ino) : sizes.afterRaises(what, this.#invalidator.invalidate(what));
   }
 
   /**
@@ -237,11 +231,6 @@ export class FuseSession {
   }
 
   statistics(): SessionStatistics {
-    const byOperation: Record<string, number> = {};
-    for (const [code, operation] of operations.entries()) {
-      const count = this.#counts[code] as number;
-      if (operation !== undefined && count > 0) byOperation[operation.name] = count;
-    }
     return {
       requests: this.#requests,
       replies: this.#replies.opened,
@@ -250,7 +239,7 @@ export class FuseSession {
       interrupted: this.#interrupted,
       malformed: this.#malformed,
       refused: this.#replies.refused,
-      byOperation,
+      byOperation: countsByName(this.#counts),
     };
   }
 
@@ -338,7 +327,7 @@ export class FuseSession {
       }
     } catch (reason) {
       if (this.#replies.opened !== opened) this.#replies.retract();
-      this.#fail({ low: request.uniqueLow, upper: request.uniqueHigh, name, threadId: request.pid }, code, reason);
+      this.#fail({ low: request.uniqueLow, upper: request.uniqueHigh, name, node: request.node, threadId: request.pid }, code, reason);
     }
   }
 
@@ -466,7 +455,7 @@ export class FuseSession {
     if (this.#state !== "ended") this.#replies.flush();
   }
 
-  #fail({ low, upper, name, threadId }: Pick<Pending, "low" | "upper" | "name" | "threadId">, code: number, reason: unknown): void {
+  #fail({ low, upper, name, threadId }: Failed, code: number, reason: unknown): void {
     const number = errnoOf(reason);
     if (number === null) this.#logDefect(name, reason);
     if (number === errnoByCode.STALE_HANDLE) this.#context.names.restarts.failed(threadId);

@@ -12,11 +12,13 @@
  * Source: may_lookup() and may_create() in fs/namei.c, fuse_permission() in fs/fuse/dir.c.
  */
 import type { Clock } from "@cfs/core";
+import { andThen } from "@cfs/vfs";
+import type { Awaitable } from "@cfs/vfs";
 
 export interface WalkGateParts {
   readonly clock: Clock;
   /** Null when it cannot be seen. */
-  readonly isWalkingPath: (threadId: number) => boolean | null;
+  readonly isWalkingPath: (threadId: number, clock: Clock) => Awaitable<boolean | null>;
   /** Another request for the directory waits for the Vfs, so that one may hold the lock. */
   readonly hasOtherRequest: () => boolean;
 }
@@ -63,8 +65,13 @@ export class WalkGate {
   }
 
   #sort(held: Held): void {
-    const isWalking = this.#parts.isWalkingPath(held.threadId);
-    if (isWalking === false) return held.pass();
+    const isWalking = this.#parts.isWalkingPath(held.threadId, this.#parts.clock);
+    if (isWalking instanceof Promise) isWalking.then((late) => this.#place(held, late), held.pass);
+    else this.#place(held, isWalking);
+  }
+
+  #place(held: Held, isWalking: boolean | null): void {
+    if (isWalking === false || this.#isOpen) return held.pass();
     (isWalking === true ? this.#walkers : this.#unknown).push(held);
     if (isWalking === null) this.#cancelCheck ??= this.#parts.clock.after(checkMs, () => this.#check());
   }
@@ -74,7 +81,16 @@ export class WalkGate {
     const leftMs = this.#namesEndMs - this.#parts.clock.monotonicMs();
     if (leftMs < 0) return this.open();
     // A thread that was still running has a stack now.
-    for (const held of this.#unknown.splice(0)) this.#sort(held);
+    const sorted = this.#unknown
+      .splice(0)
+      .map((held) => andThen(this.#parts.isWalkingPath(held.threadId, this.#parts.clock), (is) => this.#place(held, is)));
+    const late = sorted.filter((one) => one instanceof Promise);
+    const count = (): void => this.#countCheck(leftMs);
+    if (late.length > 0) Promise.all(late).then(count, count);
+    else count();
+  }
+
+  #countCheck(leftMs: number): void {
     this.#quietChecks = this.#unknown.length === 0 || this.#parts.hasOtherRequest() ? 0 : this.#quietChecks + 1;
     if (this.#quietChecks < stallChecks || (this.#unknown.length > 1 && leftMs < 2 * blindMsMax)) return;
     this.#quietChecks = 0;

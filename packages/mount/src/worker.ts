@@ -2,11 +2,12 @@
  * The worker of a mount: session with the server, vfs, FUSE session. Reads like a parts list, in
  * start order; stop is the reverse.
  */
+import { release } from "node:os";
 import { connectVfs, dataThreadsStatus, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, formatServers, jsonLogger, kernelPageBytes, SteadyClock, systemClock } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Logger } from "@cfs/core";
-import { FuseSession, setReadAhead, startAbortGuard } from "@cfs/fuse";
+import { expiresLoosely, folioBytesMaxOf, FuseSession, setReadAhead, startAbortGuard } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { startTraces } from "@cfs/traces";
@@ -236,6 +237,8 @@ function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSet
     kernelOwnsTimes: cacheMode === "writeback",
     bypassPageCache: cacheMode === "none",
     pageBytes: kernelPageBytes(),
+    folioBytesMax: folioBytesMaxOf(release(), kernelPageBytes()),
+    mayPassWrites: !expiresLoosely(release()),
   };
 }
 

@@ -13,7 +13,7 @@ import type { CfsError, InodeNumber, Name } from "@cfs/core";
 import { capabilityName, fileSizeMax, setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import type { CachedVfsHoldings } from "./cached-vfs-parts.ts";
-import { canRead, canWrite } from "./hand-over/handles.ts";
+import { canRead, canWrite, isAppending, openAppend } from "./hand-over/handles.ts";
 import type { FileHandle } from "./hand-over/handles.ts";
 import { allPagesOf } from "./kernel/kernel-pages.ts";
 import type { Created } from "./operations/open-files.ts";
@@ -78,7 +78,7 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
     const [onSize, found] = [this.kernelPages.asksForSize(ino), this.tree.getAttributes(ino, isExact, isForRights)];
     if (onSize === null) return found;
     return andThen(found, (entry) => {
-      onSize(entry.attributes.sizeBytes);
+      if (onSize(entry.attributes.sizeBytes)) this.content.reads.cuts.holdThrough(ino, null);
       return entry;
     });
   }
@@ -135,15 +135,20 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
     const opened = this.content.mapped.after(ino, () => this.openFiles.open(ino, flags, caller));
-    if (this.onInvalidate === null) return opened;
-    // The kernel has ignored the size in its last reply if a recall came during that request.
-    return andThen(opened, (file) =>
-      this.leases.isContested(ino) && canRead(this.openFiles.files.get(file.handle)) ? this.sizes.raise(ino).then(() => file) : file,
-    );
+    return this.onInvalidate === null ? opened : andThen(opened, (file) => this.#withSize(file, file));
+  }
+
+  /** The kernel has ignored the size in its last reply if a recall came during that request. */
+  #withSize<T>({ handle }: OpenFile, result: T): Awaitable<T> {
+    const file = this.openFiles.files.get(handle);
+    if (isAppending(file)) return andThen(this.sizes.openLog(file.ino), () => result);
+    return this.leases.isContested(file.ino) && canRead(file) ? this.sizes.raise(file.ino).then(() => result) : result;
   }
 
   create(parent: InodeNumber, name: Name, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
-    const result = this.openFiles.create(parent, name, node, flags, caller);
+    const created = this.openFiles.create(parent, name, node, flags, caller);
+    const isLog = this.onInvalidate !== null && (flags & openAppend) !== 0;
+    const result = isLog ? andThen(created, (made) => this.#withSize(made.file, made)) : created;
     return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
@@ -217,7 +222,8 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   /** The holder of a lock must see all that the last holder has done, through each kind of call. */
   #refresh(file: FileHandle, { begin, end }: LockRange, wait?: VfsWait): Awaitable<void> {
     const { ino } = file;
-    if (this.onInvalidate === null || !canRead(file) || !this.isShared(ino) || wait?.isInterrupted === true) return undefined;
+    const needsSize = canRead(file) || this.sizes.isLog(ino);
+    if (this.onInvalidate === null || !needsSize || !this.isShared(ino) || wait?.isInterrupted === true) return undefined;
     const lengthBytes = end < fileSizeMax ? Number(end - begin) + 1 : 0;
     // After an outage or a new worker, the lease has ended before the pages were gone.
     const mayBeOld = !this.leases.isHeld(ino) || this.kernelPages.isDropping(ino);
@@ -254,9 +260,12 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
   #release(handle: number): Awaitable<void> {
     const file = this.openFiles.release(handle);
     if (file === null) return undefined;
-    if (!this.entries.isOpenForWriting(file.ino)) this.rangeLeases.giveBack(file.ino);
+    if (!this.entries.isOpenForWriting(file.ino)) {
+      this.rangeLeases.giveBack(file.ino);
+      this.sizes.closed(file.ino);
+    }
     if (!this.references.isOpen(file.ino))
-      for (const part of [this.rangeLeases, this.kernelPages, this.sizes, this.content.latePages]) part.closed(file.ino);
+      for (const part of [this.rangeLeases, this.kernelPages, this.content.latePages]) part.closed(file.ino);
     return this.locks.release(file);
   }
 
@@ -276,8 +285,9 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
    * could hide a cut from the programs that read then. Never rejects.
    */
   async raiseInheritedSizes(): Promise<void> {
-    const readable = [...this.openFiles.files.all()].filter((file) => canRead(file));
-    const inos = new Set(readable.map((file) => file.ino));
+    const followed = [...this.openFiles.files.all()].filter((file) => canRead(file) || isAppending(file));
+    const inos = new Set(followed.map((file) => file.ino));
+    for (const file of followed) if (isAppending(file)) this.sizes.noteLog(file.ino);
     for (const ino of inos) this.kernelPages.mayKeepSize(ino, Infinity);
     for (const ino of inos) if (this.isOpen(ino)) await this.sizes.raise(ino);
   }
@@ -302,6 +312,11 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   knownSizeBytes(ino: InodeNumber): number {
     return this.state.peekInode(ino)?.inode?.sizeBytes ?? 0;
+  }
+
+  mayDropLastPage(ino: InodeNumber, sizeBytes: number): boolean {
+    const mayVoidCut = this.kernelPages.mayHaveMore(ino, sizeBytes) || this.content.reads.cuts.isHolding(ino);
+    return !mayVoidCut && !this.entries.uses.has(ino, "cachedWriter");
   }
 
   isOpenForWriting(ino: InodeNumber): boolean {

@@ -1,4 +1,5 @@
 /** POSIX semantics once, for every front end. */
+export { andThen } from "./ports/and-then.ts";
 export { CachedVfs } from "./cached-vfs.ts";
 export type { CachedVfsParts } from "./cached-vfs-parts.ts";
 export { cacheBudgetDefaults } from "./cache/partial-state.ts";

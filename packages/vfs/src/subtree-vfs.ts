@@ -18,6 +18,7 @@ const inodeArguments: Readonly<Record<Exclude<keyof Vfs, "onInvalidate">, readon
   link: [0, 1], unlink: [0], removeDirectory: [0], rename: [0, 2], open: [0], create: [0], createUnnamed: [0], isOpenForWriting: [0],
   isOpen: [0], isShared: [0], mayHaveSetId: [0], openDirectory: [0], lacksName: [0], missingNameMs: [0], lacksXattr: [0], getXattr: [0],
   capabilityBytes: [0], setXattr: [0], listXattr: [0], removeXattr: [0], access: [0], knownSizeBytes: [0], hasTrash: [],
+  mayDropLastPage: [0],
   read: [], write: [], flush: [], sync: [], release: [], lock: [], unlock: [], testLock: [], allocate: [], seek: [], copyRange: [],
   readDirectory: [], releaseDirectory: [], syncDirectory: [], withdraw: [], knownToKernel: [], statistics: [0], whenDurable: [0], syncAll: [],
 }; // prettier-ignore

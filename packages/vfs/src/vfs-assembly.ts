@@ -175,21 +175,24 @@ export abstract class VfsAssembly {
     return (state.shares = new DirectoryShares({ clock, leases, isInUse, filesOf: (key) => state.filesOf(key) }));
   }
 
-  #kernelParts({ clock }: CachedVfsParts, options: CachedVfsOptions, attempts: Attempts): KernelParts {
+  #kernelParts({ clock, remote }: CachedVfsParts, options: CachedVfsOptions, attempts: Attempts): KernelParts {
     const invalidate: KernelParts["invalidate"] = (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done));
     return {
       invalidate,
       writtenPages: new WrittenPages({ clock, invalidate }, options),
       kernelPages: new KernelPages({ invalidate, isOpen: (ino) => this.references.isOpen(ino) }, options),
-      sizes: new OpenSizes({ clock, state: this.state, attempts, leases: this.leases, invalidate }),
+      sizes: new OpenSizes({ clock, remote, state: this.state, attempts, leases: this.leases, invalidate }),
       onUnleased: (inos) => this.#followSizes(inos),
     };
   }
 
-  /** Not where this mount writes too: its requests would end the range leases of all writers. */
+  /**
+   * Not where this mount writes at offsets: its requests would end the range leases of all writers.
+   */
   #followSizes(inos: readonly InodeNumber[]): void {
     const wanted = this.onInvalidate === null ? [] : inos.filter((ino) => this.leases.wasTaken(ino));
-    for (const ino of this.openFiles.onlyRead(wanted)) this.sizes.raise(ino).catch(() => undefined); // It never rejects.
+    const followed = new Set([...this.openFiles.onlyRead(wanted), ...wanted.filter((ino) => this.sizes.isLog(ino))]);
+    for (const ino of followed) this.sizes.follow(ino).catch(() => undefined); // It never rejects.
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {

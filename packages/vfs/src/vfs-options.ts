@@ -34,6 +34,10 @@ export interface CachedVfsOptions {
   readonly mayMapDirect: () => boolean;
   /** The size of a page of the front end's kernel. Default 4096. */
   readonly pageBytes: number;
+  /** The most that one lock of its page cache covers, if that is more than a page. Default 0. */
+  readonly folioBytesMax: number;
+  /** The front end can wait until no write of a file is under way. Default true. */
+  readonly mayPassWrites: boolean;
 }
 
 export const cachedVfsDefaults: CachedVfsOptions = {
@@ -49,6 +53,8 @@ export const cachedVfsDefaults: CachedVfsOptions = {
   bypassPageCache: false,
   mayMapDirect: () => true,
   pageBytes: 4096,
+  folioBytesMax: 0,
+  mayPassWrites: true,
 };
 
 export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { readonly cache?: Partial<CacheBudgets> };

@@ -1,4 +1,5 @@
 """pages.py CASE HERE THERE ROUNDS: the page cache and the size in the kernel never show wrong bytes. HERE and THERE are one new directory in two mounts."""
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -10,6 +11,7 @@ import os
 import platform
 import random
 import re
+import shutil
 import signal
 import sqlite3
 import struct
@@ -214,6 +216,24 @@ def read_async(file, length, offset):
     return memory[: max(0, event[2])]
 
 
+def aio_exec():
+    """A program submits writes and becomes another one. That waits for the mount, and locks its files in /proc."""
+    setup, submit = {"x86_64": (206, 209), "aarch64": (0, 2)}[platform.machine()]
+
+    def work():
+        call, memory, context = ctypes.CDLL(None).syscall, mmap.mmap(-1, page), ctypes.c_ulong()
+        file, address = os.open(f"{here}/file", os.O_WRONLY | os.O_DIRECT), ctypes.addressof(ctypes.c_char.from_buffer(memory))
+        controls = [ctypes.create_string_buffer(struct.pack("QIIHhIQQqQII", 0, 0, 0, 1, 0, file, address, page, at * page, 0, 0, 0)) for at in range(64)]
+        call(setup, 64, ctypes.byref(context))
+        expect("the submitted writes", call(submit, context, ctypes.c_long(64), (ctypes.c_void_p * 64)(*map(ctypes.addressof, controls))), 64)
+        os.execvp("true", ["true"])
+
+    for _ in turns():
+        put(f"{there}/file", b"x" * 65 * page)
+        run_all((work,))
+        expect("the last page", content(f"{there}/file")[64 * page :], b"x" * page)
+
+
 def ends():
     """These calls end at the size in the kernel, and do not ask. A mount that writes too learns it at a stat or a lock."""
     copy = os.memfd_create("copy")
@@ -343,6 +363,63 @@ def wal():
     base = sqlite3.connect(f"{there}/base")
     expect("the check", base.execute("pragma integrity_check").fetchall(), [("ok",)])
     expect("the commits", base.execute("select count(*) from notes").fetchone()[0], sum(confirmed))
+
+
+def offsets():
+    """Mounts append in turns, and each learns the place of its record from the offset."""
+    for flags, is_locked in itertools.product([os.O_WRONLY, os.O_RDWR], [True, False]):
+        files = [os.open(f"{mount}/{flags}-{is_locked}", flags | os.O_CREAT | os.O_APPEND) for mount in [here, there]]
+        for number in range(rounds):
+            file = random.choice(files) if number > 1 else files[1 - number]
+            if is_locked:
+                fcntl.flock(file, fcntl.LOCK_EX)
+            os.write(file, b"%999d\n" % number)
+            expect(f"the offset after record {number}, {flags=} {is_locked=}", os.lseek(file, 0, os.SEEK_CUR), 1000 * (number + 1))
+            fcntl.flock(file, fcntl.LOCK_UN)
+
+
+def rotated():
+    """The other mount appends to a log and empties it, as logrotate does. Slow programs follow it as tail does."""
+    end = time.monotonic() + rounds
+    put(f"{there}/log", b"")
+    files = [os.open(f"{here}/log", os.O_RDONLY) for _ in range(2)]
+
+    def write():
+        file = os.open(f"{there}/log", os.O_WRONLY | os.O_APPEND)
+        while time.monotonic() < end:
+            if random.random() < 0.03:
+                os.truncate(f"{there}/log", 0)
+            os.write(file, b"x" * random.randrange(1, 200))
+            time.sleep(random.random() / 500)
+
+    def read(file):
+        os.nice(10)
+        while time.monotonic() < end:
+            if os.fstat(file).st_size < os.lseek(file, 0, os.SEEK_CUR):
+                os.lseek(file, 0, os.SEEK_SET)
+            expect("the zeros", os.read(file, 2 * page).count(0), 0)
+
+    def spin():
+        while time.monotonic() < end:
+            pass
+
+    run_all((write,), (spin,), (spin,), *[(read, file) for file in files])
+
+
+def deleted_start():
+    """A path begins in a directory that the other mount has deleted."""
+    calls = [lambda: open("file"), lambda: open("new", "w"), lambda: os.stat("sub/file"), lambda: os.mkdir("new"), lambda: os.rename("file", "new")]
+    for number, call in enumerate(calls):
+        os.makedirs(f"{there}/{number}/sub")
+        for name in ["file", "sub/file"]:
+            put(f"{there}/{number}/{name}", b"")
+        os.chdir(f"{here}/{number}")
+        content("sub/file")
+        shutil.rmtree(f"{there}/{number}")
+        for _ in range(rounds):
+            with contextlib.suppress(FileNotFoundError):
+                call()
+                sys.exit(f"call {number} has succeeded")
 
 
 def cut():
@@ -503,6 +580,6 @@ def killed_in_open():
 cases = {"cut": cut, "locked": locked, "together": together, "failed": failed, "ends": ends, "flagged": flagged, "rows": rows}
 cases |= {"polled": polled, "beside-map": beside_map, "cut-at-rest": cut_at_rest, "killed": killed, "killed-in-open": killed_in_open}
 cases |= {"cut-beside-aio": cut_beside_aio, "first-append": first_append, "gap": gap, "gaps": gaps}
-cases |= {"shared-memory": shared_memory, "wal": wal}
+cases |= {"shared-memory": shared_memory, "wal": wal, "offsets": offsets, "rotated": rotated, "deleted-start": deleted_start, "aio-exec": aio_exec}
 {**cases, "tail": lambda: follow([here, here], os.O_WRONLY | os.O_APPEND), "setfl": lambda: follow([here, there], os.O_RDWR)}[case]()
 print("right")

@@ -22,7 +22,10 @@ function withSize(context: Context, found: Awaitable<Entry>, threadId: number): 
 function getAttributes(context: Context, request: Request): void {
   const { ino, pid } = request;
   const needsSize = request.bodyBytes >= 4 && (request.u32(0) & getattrHandle) !== 0 && !context.hasWritebackCache;
-  const found = context.vfs.getAttributes(ino, true, needsSize ? undefined : () => context.isCheckingRights(pid));
+  // Later the thread may have left this call (callers.ts).
+  let isDispatching = true;
+  const found = context.vfs.getAttributes(ino, true, needsSize ? undefined : () => isDispatching && context.isCheckingRights(pid));
+  isDispatching = false;
   const known = withSize(context, found, pid);
   const result = needsSize ? known : context.names.gated(ino, pid, known);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
@@ -110,7 +113,7 @@ function getXattr(context: Context, request: Request): void {
   if (request.u32(0) === 0 && name === capabilityName) {
     const count = context.vfs.capabilityBytes(request.ino);
     // A write asks this after it has chosen its offset. No new size may pass an append that waits.
-    if (count instanceof Promise && isAppending(request.pid)) context.sizes.appendsThroughCache(request.ino);
+    if (count instanceof Promise && isAppending(request.pid)) context.sizes.appendBegins(request.ino, count);
     context.answer(request, count, replyCount, undoNothing);
     return;
   }

@@ -1,8 +1,9 @@
 /** Operations on open files: open, create, read, write, sync, space, copy. */
 import { CfsError, type InodeNumber } from "@cfs/core";
+import { andThen } from "@cfs/vfs";
 import type { Awaitable, Caller, Entry, OpenFile, ReadResult, WriteOptions } from "@cfs/vfs";
 import { AwaitedChange } from "../awaited-change.ts";
-import { appendsByCall } from "../callers.ts";
+import { appendsByCall, appendsByDirectCall } from "../callers.ts";
 import { undoNothing, Wait, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
 import {
   allocateKeepSize,
@@ -61,6 +62,8 @@ function open(context: Context, request: Request): void {
   if ((flags & openFlag.truncate) !== 0) file = context.sizes.afterCut(ino, 0, file);
   const reply: ReplyWith<OpenFile> = (replies, low, upper, opened) => {
     if ((flags & openFlag.truncate) !== 0) context.sizes.told(ino, 0);
+    const isCached = !opened.direct && opened.mustSeeWrites !== true && !context.hasWritebackCache;
+    if (isCached && (flags & openFlag.append) !== 0 && context.vfs.isOpenForWriting(ino)) context.sizes.appendsThroughCache(ino);
     replies.file(low, upper, opened, replyFlags(context, opened, flags, pid), "file");
   };
   // Truncation lasts, so such an open is not given up halfway.
@@ -140,8 +143,9 @@ function writeOptions(context: Context, request: Request): WriteOptions {
 }
 
 /** The kernel ends a request at its largest size, and at the end of a first page that it lacks. */
-function mayContinue({ pageBytes, maxWriteBytes }: Context, offsetBytes: number, lengthBytes: number, isDirect: boolean): boolean {
-  const endsFirstPage = !isDirect && lengthBytes < pageBytes && (offsetBytes + lengthBytes) % pageBytes === 0;
+function mayContinue(context: Context, offsetBytes: number, lengthBytes: number, isDirect: boolean): boolean {
+  const { pageBytes, folioBytesMax, maxWriteBytes } = context;
+  const endsFirstPage = !isDirect && lengthBytes < folioBytesMax && (offsetBytes + lengthBytes) % pageBytes === 0;
   return endsFirstPage || lengthBytes > maxWriteBytes - pageBytes;
 }
 
@@ -150,7 +154,7 @@ function write(context: Context, request: Request): void {
   const handle = request.u64(0);
   let data = request.view(writeInBytes, request.u32(16));
   const offsetBytes = request.offset64(8);
-  const { ino } = request;
+  const { ino, pid } = request;
   const isDirect = (request.u32(20) & directLockOwner) !== 0;
   let options = writeOptions(context, request);
   if (options.fromPageCache) data = context.unreturnedWrites.applyTo(ino, offsetBytes, data);
@@ -160,8 +164,10 @@ function write(context: Context, request: Request): void {
   const isShared = !options.fromPageCache && (context.vfs.isShared(ino) || context.sizes.mayBeTooLarge(ino));
   // A file can become shared while the write waits. A mount with a write-back cache is alone.
   if (isShared || !(options.fromPageCache || context.hasWritebackCache)) {
-    let ofCall: boolean | undefined;
-    const callAppends = (): boolean => (appends = ofCall ??= appendsByCall(request.pid) ?? hasAppendFlag);
+    let ofCall: Awaitable<boolean> | undefined;
+    const take = (found: boolean | null): boolean => (ofCall = appends = found ?? hasAppendFlag);
+    const callAppends = (): Awaitable<boolean> =>
+      (ofCall ??= andThen(isDirect ? appendsByDirectCall(pid, context.clock) : appendsByCall(pid), take));
     appends = isShared && hasAppendFlag;
     options = { ...options, appends, callAppends, mayContinue: mayContinue(context, offsetBytes, data.length, isDirect) };
   }
@@ -169,12 +175,17 @@ function write(context: Context, request: Request): void {
   const run = (): Awaitable<number> => context.vfs.write(handle, offsetBytes, data, options);
   if (options.fillsPages === true) context.directWrites.cached(ino, offsetBytes, data.length);
   if (options.fillsPages === true && hasAppendFlag) context.sizes.appendsThroughCache(ino);
-  if (isDirect && !context.hasWritebackCache) context.sizes.writesDirectly(ino, request.pid);
+  if (isDirect && !context.hasWritebackCache) context.sizes.writesDirectly(ino, pid);
   let seen = isDirect ? context.failedWrites.watch(handle, offsetBytes + data.length, run) : run();
-  if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, seen);
+  if (isDirect) seen = context.directWrites.answer(ino, () => (appends ? null : offsetBytes), seen);
   // The kernel writes no byte behind its size back, so an append needs none of this.
   if (isDirect && seen instanceof Promise && !appends && !hasAppendFlag) context.unreturnedWrites.add(ino, offsetBytes, data, seen);
-  if (isShared && !context.hasWritebackCache) seen = context.sizes.lastPages.writing(ino, offsetBytes, isDirect, seen);
+  if (isShared && !context.hasWritebackCache) seen = context.sizes.lastPages.writing(ino, offsetBytes, isDirect && !hasAppendFlag, seen);
+  if (isDirect && (isShared || seen instanceof Promise)) {
+    const toTrueEnd = (count: number): Awaitable<number> =>
+      (appends || hasAppendFlag ? context.sizes.appended(ino, offsetBytes + count) : null)?.then(() => count) ?? count;
+    seen = andThen(seen, toTrueEnd);
+  }
   if (isDirect || appends) seen = context.sizes.writing(ino, isDirect, seen);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;
@@ -247,7 +258,7 @@ function copyRange(context: Context, request: Request, reply: ReplyWith<number>)
   const [target, offsetBytes] = [request.inode(16), request.offset64(32)];
   const copied = context.vfs.copyRange(request.u64(0), request.offset64(8), request.u64(24), offsetBytes, length, caller);
   // The kernel drops the old pages only after the reply, and ignores new sizes until then, unless they are raised.
-  const seen = context.vfs.isShared(target) ? context.directWrites.answer(target, offsetBytes, copied) : copied;
+  const seen = context.vfs.isShared(target) ? context.directWrites.answer(target, () => offsetBytes, copied) : copied;
   context.answer(request, context.sizes.writing(target, true, seen), reply, null);
 }
 

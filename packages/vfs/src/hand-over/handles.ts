@@ -29,6 +29,8 @@ export interface FileHandle {
   /** Errors of the inode up to here are not this handle's to report (latched-errors.ts). */
   errorsSeen: number;
   guard?: ChangeGuard;
+  /** It bypasses the page cache. A new worker does not know that. */
+  isDirect?: boolean;
   /** It has read for a cache. */
   hasCached?: true;
   hasRead?: true;
@@ -42,6 +44,10 @@ export function canRead(file: FileHandle): boolean {
 export function canWrite(file: FileHandle): boolean {
   const access = file.flags & openAccessMask;
   return access === openWriteOnly || access === openReadWrite;
+}
+
+export function isAppending(file: FileHandle): boolean {
+  return canWrite(file) && (file.flags & openAppend) !== 0;
 }
 
 /** A map through which a program writes needs a handle that can read and write. */

@@ -53,12 +53,12 @@ export class CutReads {
     // An AIO may have ended before the request came. Only a read-ahead can fail unnoticed.
     if (cut === "yes" && (kernelPages.isNewReadAhead(request.pages, sizeBytes) || hasMetDrop)) {
       // After a read-ahead the kernel asks again, and nothing may disturb that read.
-      this.#holdThrough(ino, null);
+      this.holdThrough(ino, null);
       throw quickError("IO", `another mount has cut inode ${ino} during this read`);
     }
     const result = read();
     if (request.pages.offsetBytes <= sizeBytes) kernelPages.knowsEnd(ino);
-    this.#holdThrough(ino, result);
+    this.holdThrough(ino, result);
     return result;
   }
 
@@ -87,7 +87,8 @@ export class CutReads {
     return nowMs >= endMs ? result : waitAtMost(clock, endMs - nowMs, wait).then(() => this.whenHarmless(ino, result, endMs));
   }
 
-  #holdThrough(ino: InodeNumber, answer: unknown): void {
+  /** Keeps the lease until the kernel has had time for an answer that shows a cut. */
+  holdThrough(ino: InodeNumber, answer: unknown): void {
     const [{ leases, clock }, ended] = [this.#parts, Promise.withResolvers<void>()];
     const endLater = (): void => void clock.after(holdMs, ended.resolve);
     const all: Promise<unknown> = Promise.all([this.#holds.get(ino), ended.promise.then(leases.hold(ino, true))]).then(

@@ -7,6 +7,7 @@
  *  - A read has locked all its pages.
  *  - A write has locked its last page if that is not valid. Only the kernel knows this, so the drop
  *    of that page ends when it sleeps on the lock.
+ *  - A lock covers a whole folio, which can reach beyond the request (folio-parts.ts).
  *  - A dirty page is valid. Its request is answered early instead (mapped-writes.ts).
  *
  * Invariant: pages count as gone only when the kernel has ended their drop.
@@ -14,6 +15,7 @@
 import type { InodeNumber } from "@cfs/core";
 import { mustWait } from "../ports/miss.ts";
 import type { Invalidation } from "../ports/vfs.ts";
+import { partsBetweenLocks } from "./folio-parts.ts";
 
 /** Bytes of a file that the kernel may have in its page cache. A length of 0 means to the end. */
 export type Pages = Invalidation & { readonly kind: "pages" };
@@ -21,6 +23,11 @@ export type Pages = Invalidation & { readonly kind: "pages" };
 export interface KernelPagesParts {
   readonly invalidate: (what: Invalidation, done: () => void) => void;
   readonly isOpen: (ino: InodeNumber) => boolean;
+}
+
+export interface KernelPagesOptions {
+  readonly pageBytes: number;
+  readonly folioBytesMax?: number;
 }
 
 export interface PageRequest {
@@ -76,14 +83,16 @@ export function overlap(one: Pages, other: Pages): boolean {
 export class KernelPages {
   readonly #parts: KernelPagesParts;
   readonly #pageBytes: number;
+  readonly #folioBytesMax: number;
   /** Only of files that are open, or being dropped. */
   readonly #files: Map<InodeNumber, FilePages> = new Map();
   /** Hears of `abandon`. Its result is called when the pages are gone. */
   onAbandon: (ino: InodeNumber) => () => void = () => () => undefined;
 
-  constructor(parts: KernelPagesParts, { pageBytes }: { readonly pageBytes: number }) {
+  constructor(parts: KernelPagesParts, { pageBytes, folioBytesMax = 0 }: KernelPagesOptions) {
     this.#parts = parts;
     this.#pageBytes = pageBytes;
+    this.#folioBytesMax = Math.max(pageBytes, folioBytesMax);
   }
 
   #fileOf(ino: InodeNumber): FilePages {
@@ -169,15 +178,25 @@ export class KernelPages {
   }
 
   /**
-   * The kernel asks for the attributes. Call the result with the size in the answer. It takes that
-   * unless a drop comes in between, also one just before the request. Null if it does not matter.
+   * Whether the kernel may not have learned yet that another mount has cut the file to this size.
    */
-  asksForSize(ino: InodeNumber): ((sizeBytes: number) => void) | null {
+  mayHaveMore(ino: InodeNumber, sizeBytes: number): boolean {
+    return (this.#files.get(ino)?.sizeBytesMax ?? 0) > sizeBytes;
+  }
+
+  /**
+   * The kernel asks for the attributes. Call the result with the size in the answer, and it returns
+   * whether that shows a cut. The kernel takes the size unless a drop comes in between, also one
+   * just before the request or just after the answer. Null if it does not matter.
+   */
+  asksForSize(ino: InodeNumber): ((sizeBytes: number) => boolean) | null {
     const file = this.#files.size === 0 ? undefined : this.#files.get(ino);
-    if (file === undefined || file.sizeBytesMax === 0 || file.drops.size > 0) return null;
-    const { dropCount } = file;
+    if (file === undefined || file.sizeBytesMax === 0) return null;
+    const dropCount = file.drops.size > 0 ? -1 : file.dropCount;
     return (sizeBytes) => {
-      if (file.dropCount === dropCount && file.sizeBytesMax > sizeBytes) Object.assign(file, { sizeBytesMax: 0, isSizeUnknown: true });
+      const showsCut = file.sizeBytesMax > sizeBytes;
+      if (showsCut && file.dropCount === dropCount) Object.assign(file, { sizeBytesMax: 0, isSizeUnknown: true });
+      return showsCut;
     };
   }
 
@@ -296,6 +315,9 @@ export class KernelPages {
 
   async #goAround(file: FilePages, pages: Pages, isInTheWay: (request: PageRequest) => boolean): Promise<void> {
     for (;;) {
+      // A part beside a large folio ends at any lock, also at that of a read which is running.
+      const running = [...file.requests].filter(([one]) => one.kind === "read" && !isInTheWay(one));
+      if (this.#folioBytesMax > this.#pageBytes) await Promise.all(running.map(([, answered]) => answered));
       const parts = this.#partsAround(this.#whole(pages), [...file.requests.keys()].filter(isInTheWay));
       await Promise.all(parts.map((part) => this.#tell(file, part)));
       // A dirty page is locked too while it is written back, and it is valid.
@@ -312,13 +334,15 @@ export class KernelPages {
       return { ...whole, offsetBytes: endOf(whole) - this.#pageBytes, lengthBytes: this.#pageBytes, lane: "unlessLocked" };
     });
     const parts: Invalidation[] = locked.filter(({ lane }) => lane !== undefined);
+    const add = (beginBytes: number, endBytes: number): void => {
+      for (const part of partsBetweenLocks(beginBytes, endBytes, this.#folioBytesMax)) parts.push({ ...pages, ...part });
+    };
     let offsetBytes = pages.offsetBytes;
     for (const next of locked.toSorted((one, other) => one.offsetBytes - other.offsetBytes)) {
-      if (next.offsetBytes > offsetBytes) parts.push({ ...pages, offsetBytes, lengthBytes: next.offsetBytes - offsetBytes, lane: "apart" });
+      if (next.offsetBytes > offsetBytes) add(offsetBytes, next.offsetBytes);
       offsetBytes = Math.max(offsetBytes, endOf(next));
     }
-    const lengthBytes = pages.lengthBytes === 0 ? 0 : endOf(pages) - offsetBytes;
-    if (offsetBytes < endOf(pages)) parts.push({ ...pages, offsetBytes, lengthBytes, lane: "apart" });
+    if (offsetBytes < endOf(pages)) add(offsetBytes, endOf(pages));
     return parts;
   }
 

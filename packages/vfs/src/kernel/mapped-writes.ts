@@ -137,9 +137,7 @@ export class MappedWrites {
   #store({ file, pages, bytes, origin }: Patch): Awaitable<void> {
     const [{ commands, latePages, write }, question] = [this.#parts, newQuestion()];
     return commands.change(() =>
-      latePages.conflicts(origin)
-        ? latePages.keepAside(origin, pages.offsetBytes, bytes)
-        : write(file, pages.offsetBytes, bytes, question),
+      latePages.conflicts(origin) ? latePages.keepAside(origin, pages.offsetBytes, bytes) : write(file, pages.offsetBytes, bytes, question),
     );
   }
 }

@@ -2,10 +2,15 @@
 import type { InodeNumber } from "@cfs/core";
 
 /** `mappable`: it reads and writes, so a map of it can change any page of the file. */
-export type OpenUse = "mappable";
+export type OpenUse = "mappable" | "cachedReader" | "cachedWriter" | "directWriter";
 
 export class OpenUses {
-  readonly #counts: Readonly<Record<OpenUse, Map<InodeNumber, number>>> = { mappable: new Map() };
+  readonly #counts: Readonly<Record<OpenUse, Map<InodeNumber, number>>> = {
+    mappable: new Map(),
+    cachedReader: new Map(),
+    cachedWriter: new Map(),
+    directWriter: new Map(),
+  };
 
   has(ino: InodeNumber, use: OpenUse): boolean {
     return this.#counts[use].has(ino);

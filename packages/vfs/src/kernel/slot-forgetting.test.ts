@@ -22,9 +22,12 @@ class PageCache {
   readonly pages: KernelPages;
   readonly #pageBytes: number;
 
-  constructor(pageBytes = 4096) {
+  constructor(pageBytes = 4096, folioBytesMax = 0) {
     this.#pageBytes = pageBytes;
-    this.pages = new KernelPages({ invalidate: (what, resolve) => void this.#drop(what).then(resolve), isOpen: () => true }, { pageBytes });
+    this.pages = new KernelPages(
+      { invalidate: (what, resolve) => void this.#drop(what).then(resolve), isOpen: () => true },
+      { pageBytes, folioBytesMax },
+    );
   }
 
   async #drop(what: Invalidation): Promise<void> {
@@ -102,6 +105,17 @@ test.each([
     await (early ?? cache.pages.drop(allPagesOf(ino)));
     expect([...cache.valid]).toEqual([]);
   }
+});
+
+test.each([
+  ["write", [20, 21, 22, 23]],
+  ["read", [16, 17, 18, 19, 20, 21, 22, 23]],
+] as const)("a drop passes a %s that has locked a large folio", async (kind, locked) => {
+  const cache = new PageCache(4096, 16 * 4096);
+  for (let page = 0; page < 50; page++) cache.valid.add(page);
+  cache.hold(kind, 21 * 4096, 100, locked);
+  await cache.pages.drop(allPagesOf(ino));
+  expect([...cache.valid]).toEqual([]);
 });
 
 test("a drop waits for a read that fetches a record, until that needs more", async () => {

@@ -216,6 +216,17 @@ export class Leases {
     return this.isHeld(ino) && !this.mayChange(ino);
   }
 
+  /** What the first mount that waits for the file wants to do. Null if no recall has come. */
+  wantedByOthers(ino: InodeNumber): "read" | "write" | null {
+    const kept = this.#recalls.keptOf(ino);
+    return kept === undefined ? null : kept === "read" ? "read" : "write";
+  }
+
+  /** Makes `isWriter` false. */
+  expectNoChange(ino: InodeNumber): void {
+    if (this.#turns.isWriter(ino)) this.#turns.contest(ino, false);
+  }
+
   /** Whether this mount and others take turns in changing the inode. */
   isWriter(ino: InodeNumber): boolean {
     return this.#turns.isWriter(ino);

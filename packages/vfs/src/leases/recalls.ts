@@ -199,6 +199,13 @@ export class Recalls {
     for (const key of [...this.#pending.keys()]) this.#end(key);
   }
 
+  /** What a recall leaves of the lease, also one that waits for the end of a turn. */
+  keptOf(key: LeaseKey): LeaseMode | undefined {
+    const [pending] = this.isEmpty ? [] : this.inTheWay(key, null);
+    const delayed = this.#delayed.get(key);
+    return pending?.mode ?? (delayed?.number === this.#state.held.get(key)?.number ? delayed?.mode : undefined);
+  }
+
   admitReaders(key: LeaseKey): void {
     const { held, turns } = this.#state;
     const recall = this.#delayed.get(key);

@@ -36,7 +36,7 @@ import type { OpenUses } from "../kernel/open-uses.ts";
 import { SplitAppends } from "../kernel/split-appends.ts";
 import type { Leases } from "../leases/leases.ts";
 import { markOf } from "../ports/ctime-marks.ts";
-import { missRecord } from "../ports/miss.ts";
+import { missRecord, mustWait } from "../ports/miss.ts";
 import { quickError } from "../ports/quick-error.ts";
 import type { DataReader } from "../ports/remote.ts";
 import type { Awaitable, Caller, WriteOptions } from "../ports/vfs.ts";
@@ -169,7 +169,7 @@ export class FileContent {
     return this.#write(file, { pages, kind, hasRun: false }, data, options);
   }
 
-  #appends(file: FileHandle, { ino, offsetBytes }: Pages, options: WriteOptions): boolean {
+  #appends(file: FileHandle, { ino, offsetBytes }: Pages, options: WriteOptions): Awaitable<boolean> {
     if (options.fromPageCache) return false;
     const appends = options.appends ?? (file.flags & openAppend) !== 0;
     if (options.callAppends === undefined) return appends;
@@ -186,15 +186,19 @@ export class FileContent {
     /** Pages that the write leaves wrong. */
     let wrong: Pages | null = null;
     let trueEndBytes: number | null = null;
+    let endsAppend = false;
     const step = (): number => {
+      const asked = appends;
+      if (asked instanceof Promise) mustWait(async () => void (appends = await asked));
       this.#locks.refuseIfLost(file);
       this.mapped.mustBeStored(pages);
       // It has waited through an outage. A drop waits for it, so it may not ask for lost+found.
       if (this.latePages.conflicts(origin)) throw quickError("IO", `another mount has changed inode ${file.ino} during an outage`);
-      const mayContinue = appends && options.mayContinue === true;
+      const mayContinue = asked && options.mayContinue === true;
       if (mayContinue && this.#leases.isLeaving(file.ino)) missRecord({ kind: "inode", ino: file.ino, withInline: false }, "write");
-      isRanged = !appends && this.#ranged.write(file, pages.offsetBytes, bytes, options, space);
-      const offsetBytes = appends ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
+      isRanged = !asked && this.#ranged.write(file, pages.offsetBytes, bytes, options, space);
+      const offsetBytes = asked ? this.inodeOf(file.ino).sizeBytes : pages.offsetBytes;
+      if (!isRanged && options.callAppends !== undefined) endsAppend = this.#endsAppend(file, offsetBytes, asked, options);
       if (!isRanged) this.#writeAt(file, offsetBytes, bytes, options, space);
       request.hasRun = true;
       this.#splitAppends.wrote(file.ino, mayContinue);
@@ -212,19 +216,29 @@ export class FileContent {
     if (!request.hasRun) appends = options.callAppends?.() ?? appends;
     const mustBeAccepted = (isRanged || !request.hasRun) && this.#ranged.isSpaceShort;
     let written = mustBeAccepted ? this.#ranged.whenAccepted(file.ino, changed, () => isRanged) : changed;
-    if (wrong === null && !(written instanceof Promise)) return written;
+    if (wrong === null && !(written instanceof Promise) && !(endsAppend && this.#sizes.mustShowAppend(file.ino))) return written;
     // `data` is borrowed until this call returns; a later attempt needs bytes of its own.
-    const copy = request.hasRun || kind !== "write" ? null : this.#pool.copy(data);
+    const copy = request.hasRun || kind === "writeBack" ? null : this.#pool.copy(data);
     if (!request.hasRun) bytes = copy?.parts[0] ?? new Uint8Array(data);
     if (changed instanceof Promise) request.withdraw = () => this.#commands.withdraw(changed);
     if (kind === "write") {
       const dropped = (count: number): Awaitable<number> =>
         wrong === null ? count : this.#kernelPages.dropWritten(wrong, trueEndBytes).then(() => count);
       written = Promise.resolve(written).then(dropped);
-      if (copy !== null) written = written.finally(() => copy.release());
     }
+    if (copy !== null) written = Promise.resolve(written).finally(() => copy.release());
+    if (appends === true && options.callAppends !== undefined) this.#sizes.noteLog(file.ino);
+    if (this.#sizes.isLog(file.ino) && kind !== "writeBack") written = this.#sizes.writeLog(file.ino, written, () => endsAppend);
     this.#kernelPages.hold(request, written as Promise<number>);
     return written;
+  }
+
+  /**
+   * Inside the step of a kernel's write. Where no other mount has been, it places appends itself.
+   */
+  #endsAppend({ ino }: FileHandle, offsetBytes: number, appends: boolean, { mayContinue }: WriteOptions): boolean {
+    if (appends) this.#sizes.noteLog(ino);
+    return this.#sizes.isLog(ino) && mayContinue !== true && offsetBytes === this.inodeOf(ino).sizeBytes;
   }
 
   /** The kernel writes no dirty page back during a truncate, so a recall may wait for this one. */
@@ -241,7 +255,7 @@ export class FileContent {
   async #writePieces(file: FileHandle, offsetBytes: number, borrowed: Uint8Array, options: WriteOptions): Promise<number> {
     const data = new Uint8Array(borrowed);
     const { callAppends, ...rest } = options;
-    const pieceOptions = callAppends === undefined ? rest : { ...rest, appends: callAppends() };
+    const pieceOptions = callAppends === undefined ? rest : { ...rest, appends: await callAppends() };
     let written = 0;
     while (written < data.length) {
       const piece = data.subarray(written, written + pieceBytesMax);

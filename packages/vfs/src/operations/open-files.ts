@@ -21,6 +21,7 @@ import { SpreadFiles } from "../commands/spread-files.ts";
 import { needsOf } from "../conflicts/parked-needs.ts";
 import type { HandOver } from "../hand-over/hand-over.ts";
 import {
+  canRead,
   canWrite,
   HandleTable,
   isMappable,
@@ -70,6 +71,7 @@ export interface OpenFilesOptions {
   readonly bypassPageCache: boolean;
   readonly kernelOwnsTimes: boolean;
   readonly mayMapDirect: () => boolean;
+  readonly mayPassWrites: boolean;
 }
 
 export type Created = { readonly entry: Entry; readonly file: OpenFile };
@@ -146,7 +148,10 @@ export class OpenFiles {
   }
 
   #countUses(file: FileHandle, change: 1 | -1): void {
-    if (isMappable(file)) this.#entries.uses.count(file.ino, "mappable", change);
+    const [{ uses }, { ino, isDirect = false }] = [this.#entries, file];
+    if (isMappable(file)) uses.count(ino, "mappable", change);
+    if (canRead(file) && !isDirect) uses.count(ino, "cachedReader", change);
+    if (canWrite(file)) uses.count(ino, isDirect ? "directWriter" : "cachedWriter", change);
   }
 
   /** Those of the files that have a reader and no writer. An unused handle for both is neither. */
@@ -345,16 +350,13 @@ export class OpenFiles {
     // pages.
     const mustSeeReads =
       (flags & openAccessMask) !== openWriteOnly && (flags & openNoAtime) === 0 && inode.sizeBytes > 0 && this.#content.atimes.isDue(inode);
-    // The kernel appends at the size that it knows, which may be an old one, and would keep the
-    // bytes there.
-    const appendsHere = (flags & openAppend) !== 0 && !this.#options.kernelOwnsTimes;
     // Where others use the file too, a write that waits for them must not hold pages locked. And a
     // read by way of the page cache ends at the size that the kernel knows: it drops a newer one
     // that comes while it is told to forget the file.
     // A writer that has only a read lease may be one of many, whose pages would go at once.
     const lacksLease = !this.#leases.mayChange(ino);
     // The pages of a mappable file need the write lease, so its readers would take turns.
-    const needsLease = isMappable(opened) ? inode.sizeBytes >= largeBytes : (flags & openAccessMask) === openWriteOnly;
+    const needsLease = isMappable(opened) ? inode.sizeBytes >= largeBytes : (flags & (openAccessMask | openAppend)) === openWriteOnly;
     const isShared = this.#leases.isContested(ino) || (needsLease && lacksLease);
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
@@ -362,7 +364,9 @@ export class OpenFiles {
     const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
     // mmap(2) needs a descriptor that can read.
     const mayBeDirect = (flags & openAccessMask) === openWriteOnly || this.#options.mayMapDirect();
-    const direct = mayBeDirect && ((this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId));
+    const prefersDirect = isShared || this.#isDirectBesideOthers(opened);
+    const direct = mayBeDirect && ((this.#options.bypassPageCache && !isExecuted) || (prefersDirect && !mustClearSetId));
+    opened.isDirect = direct || mustSeeWrites;
     // A direct write leaves older pages valid before Linux 6.6, and where the kernel's offset of an
     // append is wrong. The front end knows only the pages that come from now on.
     const mayLeavePages = (direct || mustSeeWrites) && canWrite(opened) && (isShared || !this.#options.mayMapDirect());
@@ -371,6 +375,19 @@ export class OpenFiles {
     const keepCache = this.#hasPages(opened) && !mustSeeReads && !isExecuted && !mayLeavePages && !mayChangeUnleased;
     this.#countUses(opened, 1);
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
+  }
+
+  /**
+   * The kernel appends at the size that it knows, which may be an old one, and would keep the bytes
+   * there. So appends are direct as a rule. But a direct write drops the last page, and a reader
+   * that holds this page takes its zeros for the new bytes (filemap_read in mm/filemap.c). So the
+   * appender or reader that comes second goes the way of the first.
+   */
+  #isDirectBesideOthers(file: FileHandle): boolean {
+    const [{ uses }, { kernelOwnsTimes, mayPassWrites }] = [this.#entries, this.#options];
+    if (kernelOwnsTimes) return false;
+    if (canRead(file) && uses.has(file.ino, "directWriter")) return true;
+    return (file.flags & openAppend) !== 0 && !(mayPassWrites && uses.has(file.ino, "cachedReader"));
   }
 
   /**

@@ -209,7 +209,7 @@ export interface WriteOptions {
   /** Whether the bytes go to the end of the file, and not to the offset. Default: as the file was opened. */
   readonly appends?: boolean;
   /** Asks the system call whether it appends. It is costly, and valid until `write` returns. */
-  readonly callAppends?: () => boolean;
+  readonly callAppends?: () => Awaitable<boolean>;
   /** If this is an append, the next write of the handle may be a part of the same call. */
   readonly mayContinue?: boolean;
   /** Who writes, where `killSetId` asks for its groups; default: who opened the file. */
@@ -294,6 +294,8 @@ export interface Vfs {
   isOpen?(ino: InodeNumber): boolean;
   /** One whose files they can cut must have this one. 0 if nobody knows without a wait. */
   knownSizeBytes?(ino: InodeNumber): number;
+  /** Whether a drop of the last page before this size can disturb neither a write nor a cut. */
+  mayDropLastPage?(ino: InodeNumber, sizeBytes: number): boolean;
   /** Whether another mount may have changed the file since the kernel heard of its size. */
   isShared(ino: InodeNumber): boolean;
   /** It has set-user-id or set-group-id, or nobody knows without a wait. */

@@ -251,6 +251,10 @@ export class BrowsingVfs implements Vfs {
     return ino > 0 && this.#live.isOpen(ino);
   }
 
+  mayDropLastPage(ino: InodeNumber, sizeBytes: number): boolean {
+    return ino > 0 && this.#live.mayDropLastPage(ino, sizeBytes);
+  }
+
   knownSizeBytes(ino: InodeNumber): number {
     return ino > 0 ? this.#live.knownSizeBytes(ino) : 0;
   }

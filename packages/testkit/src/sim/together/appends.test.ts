@@ -1,6 +1,7 @@
-/** A mount has a file alone, and another one appends while an append of the first one waits. */
+/** Several mounts append to one file: where the bytes land, and what the calls wait for. */
 import { expect, test } from "vitest";
 
+import type { KernelFile } from "./kernel-file.ts";
 import { WaitBed } from "./wait-bed.ts";
 
 test("an append that loses its lease while it waits lands at the true end", async () => {
@@ -22,4 +23,51 @@ test("an append that loses its lease while it waits lands at the true end", asyn
     });
     expect(["m12", "m21"], `with a lead of ${leadUs} µs`).toContain(found.toString());
   }
+});
+
+const line = Buffer.alloc(100, "x");
+
+test("mounts that append together take turns, and afterwards each kernel knows the end before its append", async () => {
+  const bed = await WaitBed.open({ mountCount: 3 });
+  const files: KernelFile[] = [];
+  let sizeBytes = 0;
+  const append = async (rank: number): Promise<void> => {
+    await files[rank]?.write(0, line);
+    sizeBytes += line.length;
+  };
+  const oneByOne = async (): Promise<void> => {
+    for (const rank of [2, 0, 1, 1, 1, 0, 2, 2, 1]) {
+      expect(files[rank]?.inode.sizeBytes, `the offset of mount ${rank}`).toBe(sizeBytes);
+      await append(rank);
+    }
+  };
+  await bed.run(async () => {
+    await bed.kernel(0).writeFile("log", Buffer.alloc(0));
+    for (const kernel of bed.kernels) files.push(await kernel.open("log", "a"));
+    await oneByOne();
+  });
+  const waits = await bed.measure((counted) =>
+    Promise.all(
+      bed.kernels.map(async (kernel, rank) => {
+        while (sizeBytes < 3_000 * line.length) await counted(kernel, () => append(rank));
+      }),
+    ),
+  );
+  expect(waits.recalls).toBeLessThan(0.05);
+  await bed.run(() => bed.kernel(0).caches.link.pass(200_000).then(oneByOne));
+});
+
+test("a reader on another mount does not make each append wait", async () => {
+  const bed = await WaitBed.open({ mountCount: 2 });
+  const log = await bed.run(async () => {
+    await bed.kernel(0).mkdir("logs");
+    await bed.kernel(0).writeFile("logs/log", line);
+    const file = await bed.kernel(0).open("logs/log", "a");
+    await bed.kernel(1).open("logs/log", "r");
+    return file;
+  });
+  const waits = await bed.measure(async (counted) => {
+    for (let count = 0; count < 300; count++) await counted(bed.kernel(0), () => log.write(0, line));
+  });
+  expect(waits.recalls).toBeLessThan(0.1);
 });
