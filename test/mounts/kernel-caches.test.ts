@@ -58,6 +58,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
     ["nor one that meets a recall long after the cut", "cut-at-rest", 50],
     ["nor one that meets the end of an AIO", "cut-beside-aio", 40],
     ["the offset after an append is its end, with and without a lock", "offsets", 20],
+    ["a path that begins in a deleted directory is missing, and not stale", "deleted-start", 3],
     ["an execve behind an AIO does not freeze the mount", "aio-exec", 5],
     ["RWF_APPEND overwrites nothing", "flagged", 20],
     ["sendfile and AIO reach the new end of an open file", "ends", 5],

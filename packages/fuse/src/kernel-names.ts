@@ -151,6 +151,7 @@ export class KernelNames {
   /** After a FORGET. The kernel has no names of an inode that it does not know. */
   forgotten(ino: InodeNumber): void {
     if (ino < 0 || this.#parts.vfs.lookupCount?.(ino) !== 0) return;
+    this.restarts.forgotten(ino);
     if (this.#tracked === null) return;
     const { table } = this.#tracked;
     for (const record of table.ownedBy(ino)) table.drop(record);

@@ -3,6 +3,8 @@
  * kernel starts a call again after ESTALE, but only once. This file makes use of that one restart:
  *
  * - A file is gone that a lookup has found. The lookups of the restart then keep their files.
+ * - The directory is gone in which the path begins. The restart meets it again before any lookup
+ *   has succeeded, and then gets ENOENT, as on a local disk.
  * - A rename finds its source again as its target, because another mount has just made that rename.
  *   The kernel would report success without a request (vfs_rename in fs/namei.c). So the lookup of
  *   the target restarts the call.
@@ -11,15 +13,20 @@
  * unless the kernel has cached the attributes. A rename checks both directories first. So two
  * lookups can only belong to one call if neither a check nor cached attributes came between them.
  */
-import { RecentMap } from "@cfs/core";
+import { errnoByCode, RecentMap } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import type { Entry } from "@cfs/vfs";
+import type { Entry, Time } from "@cfs/vfs";
+import { nodeOf } from "./encode.ts";
 
 /** A name by which the kernel has known an inode. `step` is earlier than any move of the inode. */
 export interface KnownName {
   readonly directory: InodeNumber;
   readonly name: Name;
   readonly step: number;
+}
+
+interface FoundName extends KnownName {
+  readonly ctime: Time;
 }
 
 /** What a lookup that has found an inode answers. */
@@ -29,6 +36,8 @@ export type Verdict = "found" | "restart" | "missing";
 const restartMs = 3_000;
 const threadsMax = 4_096;
 const namesMax = 4_096;
+/** What a path walk can send first for the directory in which it begins. */
+const walkOperations: ReadonlySet<string> = new Set(["GETATTR", "STATX", "GETXATTR", "ACCESS", "LOOKUP", "OPENDIR"]);
 /** A prime. Keys that share a cell look newer than they are, and that only prevents a restart. */
 const cellCount = 8_191;
 
@@ -43,10 +52,14 @@ export class Restarts {
   readonly #staleSteps: RecentMap<number, number> = new RecentMap(threadsMax);
   readonly #restartedRenames: RecentMap<number, Omit<KnownName, "name">> = new RecentMap(threadsMax);
   /** By thread and inode: the names that the kernel does not cache, and those of restarts. */
-  readonly #found: RecentMap<string, KnownName> = new RecentMap(namesMax);
+  readonly #found: RecentMap<string, FoundName> = new RecentMap(namesMax);
   /** By directory, and by thread and directory: the step of the last time. */
   readonly #cachedSteps: Float64Array = new Float64Array(cellCount);
   readonly #checkSteps: Float64Array = new Float64Array(cellCount);
+  /** The threads that have found no name since their last ESTALE. */
+  readonly #stuck: RecentMap<number, boolean> = new RecentMap(threadsMax);
+  /** The nodes of those that the kernel knows. No path begins at a file. */
+  readonly #directories: Set<number> = new Set();
   #step = 0;
   #hasFound = false;
 
@@ -58,10 +71,26 @@ export class Restarts {
     return ++this.#step;
   }
 
-  /** A request of the thread has failed with ESTALE. */
-  failed(threadId: number): void {
+  /** A lookup of the thread has an answer. */
+  advanced(threadId: number): void {
+    if (this.#stuck.get(threadId) === true) this.#stuck.set(threadId, false);
+  }
+
+  forgotten(ino: InodeNumber): void {
+    this.#directories.delete(nodeOf(ino));
+  }
+
+  /** A request of the thread has failed. Returns the errno for the reply. */
+  failed(threadId: number, operation: string, node: number, errno: number): number {
+    if (errno === errnoByCode.NOT_FOUND) this.advanced(threadId);
+    if (errno !== errnoByCode.STALE_HANDLE) return errno;
+    const isLastTry = this.isRestarted(threadId) && this.#stuck.get(threadId) === true && walkOperations.has(operation);
+    this.#stuck.set(threadId, true);
     this.#staleMs.set(threadId, this.#clock.monotonicMs());
     this.#staleSteps.set(threadId, this.nextStep());
+    if (!isLastTry || !this.#directories.has(node)) return errno;
+    this.advanced(threadId);
+    return errnoByCode.NOT_FOUND;
   }
 
   /** No request shows the end of a stat(2), so later calls of the thread can count too. */
@@ -77,7 +106,9 @@ export class Restarts {
 
   /** The kernel gets these attributes. */
   told({ attributes, validity }: Entry): void {
-    if (attributes.kind === "directory" && validity.attributesMs > 0) this.#cachedSteps[cellOf(attributes.ino)] = this.nextStep();
+    if (attributes.kind !== "directory") return;
+    if (attributes.ino > 0) this.#directories.add(nodeOf(attributes.ino));
+    if (validity.attributesMs > 0) this.#cachedSteps[cellOf(attributes.ino)] = this.nextStep();
   }
 
   /** A rename of the thread has got past its lookups. */
@@ -87,9 +118,9 @@ export class Restarts {
 
   /** The kernel gets this answer to a lookup. */
   found(directory: InodeNumber, name: Name, entry: Entry, threadId: number): void {
-    if ((entry.validity.entryMs > 0 && !this.isRestarted(threadId)) || !hasOneName(entry)) return;
+    if (entry.validity.entryMs > 0 && !this.isRestarted(threadId)) return;
     this.#hasFound = true;
-    this.#found.set(`${threadId}/${entry.attributes.ino}`, { directory, name, step: this.nextStep() });
+    this.#found.set(`${threadId}/${entry.attributes.ino}`, { directory, name, step: this.nextStep(), ctime: entry.attributes.ctime });
   }
 
   /**
@@ -98,7 +129,7 @@ export class Restarts {
    */
   judge(directory: InodeNumber, name: Name, entry: Entry, threadId: number, expiring: readonly KnownName[]): Verdict {
     const own = this.#hasFound ? this.#found.get(`${threadId}/${entry.attributes.ino}`) : undefined;
-    if ((own === undefined && expiring.length === 0) || !hasOneName(entry)) return "found";
+    if (own === undefined && expiring.length === 0) return "found";
     const cachedStep = this.#cachedSteps[cellOf(directory)] as number;
     const callStep = Math.max(cachedStep, this.#checkSteps[cellOf(directory, threadId)] as number);
     const isSource = (known: KnownName): boolean => known.step > callStep && (known.directory !== directory || known.name !== name);
@@ -107,6 +138,7 @@ export class Restarts {
     const staleStep = this.#staleSteps.get(threadId) ?? 0;
     const mayBeSource = (known: KnownName): boolean => isSource(known) || (known.directory !== directory && known.step > staleStep);
     if (own !== undefined && isSource(own)) {
+      if (isSecondLink(entry, own)) return "found";
       // There is no second restart. But nothing was cached since the first, so this is surely a
       // rename. Without a target it reaches the Vfs, which goes by the names as they are then.
       const last = threadId === 0 ? undefined : this.#restartedRenames.get(threadId);
@@ -119,7 +151,7 @@ export class Restarts {
   }
 }
 
-/** A rename between two hard links of one file rightly does nothing. */
-function hasOneName({ attributes }: Entry): boolean {
-  return attributes.kind === "directory" || attributes.nlink === 1;
+/** A rename between two hard links of one file rightly does nothing. A move changes the ctime. */
+function isSecondLink({ attributes: { kind, nlink, ctime } }: Entry, source: FoundName): boolean {
+  return kind !== "directory" && nlink > 1 && ctime.sec === source.ctime.sec && ctime.nsec === source.ctime.nsec;
 }

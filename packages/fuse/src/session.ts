@@ -9,7 +9,7 @@
  * flush at the end of the turn in which they settle.
  * Source: Documentation/filesystems/fuse of the kernel, and its fs/fuse/dev.c for INTERRUPT.
  */
-import { CfsError, ChurnMap, type Clock, errnoByCode, type InodeNumber, type Logger } from "@cfs/core";
+import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
 import { holdsFileLock, idsOf } from "./callers.ts";
@@ -455,12 +455,11 @@ export class FuseSession {
     if (this.#state !== "ended") this.#replies.flush();
   }
 
-  #fail({ low, upper, name, threadId }: Failed, code: number, reason: unknown): void {
+  #fail({ low, upper, name, node, threadId }: Failed, code: number, reason: unknown): void {
     const number = errnoOf(reason);
     if (number === null) this.#logDefect(name, reason);
-    if (number === errnoByCode.STALE_HANDLE) this.#context.names.restarts.failed(threadId);
     if (unanswered.has(code)) this.#malformed++;
-    else this.#replies.error(low, upper, number ?? errno.EIO);
+    else this.#replies.error(low, upper, this.#context.names.restarts.failed(threadId, name, node, number ?? errno.EIO));
   }
 
   #onRefused(low: number, upper: number, number: number): void {

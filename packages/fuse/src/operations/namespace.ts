@@ -29,9 +29,10 @@ function lookup(context: Context, request: Request): void {
   const { ino, pid } = request;
   const name = request.name(0);
   const caller = context.caller(request);
-  if (vfs.lacksName(ino, name, caller))
+  if (vfs.lacksName(ino, name, caller)) {
+    names.restarts.advanced(pid);
     context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
-  else {
+  } else {
     const found = context.sizes.whenSafe(
       vfs.lookup(ino, name, names.restarts.isRestarted(pid) ? { ...caller, keepsFound: true } : caller, "path"),
       pid,
@@ -43,6 +44,7 @@ function lookup(context: Context, request: Request): void {
 
 function judgeFound(context: Context, directory: InodeNumber, name: Name, entry: Entry, threadId: number): Awaitable<Entry> {
   const { names } = context;
+  names.restarts.advanced(threadId);
   // The kernel has dropped the inode, but this request has passed its FORGET.
   if (name === "." && entry.attributes.nlink === 0) {
     forgetLookups(context, directory, 1);

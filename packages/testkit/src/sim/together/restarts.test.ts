@@ -76,6 +76,8 @@ describe.each(["d/taken", "e/taken"])("a rename to %s that another mount makes b
     "a new source": () => Promise.resolve(),
     "a cached source": (here) => here.stat("d/job"),
     "a source that both have used": (here, there) => here.stat("d/job").then(() => there.chmod("d/job", 0o600)),
+    "a source with a second hard link": (_, there) => there.link("d/job", "e/link"),
+    "such a source that both have used": (here, there) => here.stat("d/job").then(() => there.link("d/job", "e/link")),
     "a target that is known here": (here, there) => there.writeFile(target, text).then(() => here.stat(target)),
   };
 
