@@ -41,6 +41,8 @@ export interface Config {
   /** The pause between attempts to restore what a full or failing drive has missed. */
   retrySeconds: number;
   hasPassthrough: boolean;
+  /** No change waits for a drive, even where the kernel reports no sync. */
+  hasWriteBehind: boolean;
   /** A mounted pool verifies all data once in this time. 0: never by itself. */
   scrubPeriodMs: number;
 }
@@ -112,6 +114,7 @@ function readLine(config: Config, line: string): void {
   else if (word === "parity_threads") config.parityThreads = countBetween(1, 64)(rest);
   else if (word === "bitmap_interval") config.retrySeconds = secondsOf(rest);
   else if (word === "passthrough") config.hasPassthrough = parseSwitch(rest);
+  else if (word === "write_behind") config.hasWriteBehind = parseSwitch(rest);
   else if (word === "scrub_every") config.scrubPeriodMs = parseScrubPeriod(rest);
   else if (word !== "") invalid(`"${word}" is not a directive`);
 }
@@ -145,7 +148,14 @@ export function checkApart(config: Config, mountpoint: string): void {
 }
 
 export function parseConfig(path: string, text: string): Config {
-  const defaults = { blockBytes: 256 << 10, placement: "mostfree", parityThreads: 4, retrySeconds: 300, hasPassthrough: false } as const;
+  const defaults = {
+    blockBytes: 256 << 10,
+    placement: "mostfree",
+    parityThreads: 4,
+    retrySeconds: 300,
+    hasPassthrough: false,
+    hasWriteBehind: false,
+  } as const;
   const config: Config = {
     path,
     data: new Map(),

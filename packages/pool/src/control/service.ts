@@ -1,5 +1,5 @@
 /** An open pool with its jobs, its control sockets and, if it is mounted, its FUSE session. */
-import { type Address, CfsError, Periodic } from "@cfs/core";
+import { type Address, CfsError, mountAt, Periodic } from "@cfs/core";
 import { type FuseMount, mountFuse } from "@cfs/fuse";
 import type { FrontEndMetrics } from "@cfs/metrics";
 import { addNoticeMetrics } from "@cfs/notices";
@@ -45,14 +45,16 @@ export class Service {
     if (http !== undefined)
       this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, this.#jobs, mountpoint, http);
     if (this.#metrics !== null) addNoticeMetrics(this.#metrics.set, () => this.#notices.notifier);
-    const { config, clock, logger, commits } = this.#pool;
+    const { config, clock, logger, commits, redo } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
     const vfs = new PoolVfs(this.#pool);
     const options = { source: config.path, subtype: "cfs-pool", mountpoint, ...access };
     const beforeRequests = (count: number): void => commits.sawRequests(count);
     const parts = { vfs, clock, logger, calls: this.#metrics?.calls };
+    redo.mustSync = !config.hasWriteBehind;
     const mount = await mountFuse(parts, { ...options, beforeRequests, passthrough: config.hasPassthrough && isRoot });
     if (mount.session.negotiated?.flags.includes("passthrough") === true) vfs.passthrough.deviceFd = mount.deviceFd;
+    if (mountAt(mount.mountpoint)?.hasBlockDevice === true) redo.mustSync = false;
     config.mountpoint = mount.mountpoint;
     this.#mounted = { mount, vfs };
     this.#jobs.watch();

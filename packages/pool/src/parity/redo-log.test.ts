@@ -6,6 +6,7 @@ import { dirname } from "node:path";
 import { CfsError, FrameLog, type Name, rootInode, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { crc32c } from "@cfs/native";
+import { FileBatch } from "@cfs/native/files";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Item } from "../catalog/tree.ts";
@@ -135,6 +136,15 @@ test("a close waits for a commit if the log cannot be written", async () => {
   await put(new PoolVfs(pool), "file", "text");
   for (const path of blocked) rmSync(path, { recursive: true });
   expect(await started(await killed(pool), treeOf)).toEqual(await treeOf(pool));
+});
+
+test.each([false, true])("a close syncs the log only where it stands for sync(2): %s", async (mustSync) => {
+  const pool = await poolWith(2, 1, 4, []);
+  const [sync, { seq }] = [vi.spyOn(FileBatch.prototype, "sync"), pool.catalog];
+  pool.redo.mustSync = mustSync;
+  await put(new PoolVfs(pool), "file", "text");
+  const synced = sync.mock.calls.map(([path]) => path.replace(dirname(pool.config.path), ".").replace(/\d$/, ""));
+  expect([synced, pool.catalog.seq]).toEqual([mustSync ? [".", "./p1.redo-"] : [], seq]);
 });
 
 test("changes wait while too many drives are away, and the status names them", async () => {

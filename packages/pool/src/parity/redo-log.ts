@@ -1,7 +1,7 @@
 /**
  * Lets the changes that wait for a commit outlive this process. A close and a change of names
- * return when the page cache of a parity drive has them. Nothing syncs this log: after a power cut
- * it has some of its first records, or none.
+ * return when the page cache of a parity drive has them. After a power cut the log has some of its
+ * first records, or none, unless `mustSync` is set.
  *
  * Writes enter the log only before another record or a close, and only if no commit has them by
  * then. So a large file is not written twice. Two files take turns: one has the records of the
@@ -54,10 +54,14 @@ export class RedoLog {
   #position: number;
   #savedPosition = 0;
   #gapPosition = 0;
+  /** The files with records that no sync covers, and the directories of new ones. */
+  readonly #unsynced = new Set<string>();
   #batch: FileBatch | null = null;
   #written: Promise<void> = Promise.resolve();
   /** Why records of an earlier process still wait. Programs can change nothing meanwhile. */
   obstacle: CfsError | null = null;
+  /** For a mount to which the kernel reports no sync(2): each flush stands for one. */
+  mustSync = false;
 
   constructor(parts: Pick<Store, "catalog" | "config" | "drives" | "space">) {
     this.#parts = parts;
@@ -143,7 +147,12 @@ export class RedoLog {
     if (drive === undefined || file.isBroken || file.endBytes > commitsPerFile * space.commitBytes) return this.skip();
     const frame = encodeRedoFrame(log, { logId: (catalog.header.redo as RedoState).id, position: ++this.#position, record });
     const batch = this.#nextBatch();
-    if (file.path === null) batch.create((file.path = pathOf(drive.root, file.turn)), 0o600);
+    if (file.path === null) {
+      file.path = pathOf(drive.root, file.turn);
+      batch.create(file.path, 0o600);
+      this.#unsynced.add(dirname(file.path));
+    }
+    this.#unsynced.add(file.path);
     batch.write(file.path, file.endBytes, frame);
     file.endBytes += frame.length;
   }
@@ -156,6 +165,8 @@ export class RedoLog {
   /** Resolves when the page cache has all changes so far, or when `hasGap` is set. */
   flush(): Promise<void> {
     this.appendWrites();
+    if (this.mustSync) for (const path of this.#unsynced) this.#nextBatch().sync(path);
+    this.#unsynced.clear();
     return this.#written;
   }
 
@@ -166,7 +177,10 @@ export class RedoLog {
     if (file !== null) this.#file = newFile(1 - file.turn);
     return () => {
       this.#savedPosition = position;
-      if (file !== null && file.path !== null) remove(this.#nextBatch(), file.path);
+      if (file !== null && file.path !== null) {
+        this.#unsynced.delete(file.path);
+        remove(this.#nextBatch(), file.path);
+      }
       for (const [{ body }, ranges] of this.#unlogged)
         for (const block of ranges.keys()) if ((body as Body).inMemory(block) === undefined) ranges.delete(block);
     };
