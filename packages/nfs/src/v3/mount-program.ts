@@ -5,7 +5,7 @@
 import type { Logger } from "@cfs/core";
 import { flavorNumbers } from "../kerberos/flavors.ts";
 import { isGuest } from "../rpc/dispatcher.ts";
-import type { Call, Program } from "../rpc/dispatcher.ts";
+import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import type { Share } from "../shares/share.ts";
 import type { ShareTable } from "../shares/share-table.ts";
@@ -78,15 +78,14 @@ export class MountProgram implements Program {
   #dump(call: Call): Status {
     const { peer, reply } = call;
     for (const { address, path } of isGuest(call) ? [] : this.mounts)
-      if (address === peer.address || peer.local !== undefined) reply.bool(true).string(address).string(path);
+      if (address === peer.address || isOwn(peer)) reply.bool(true).string(address).string(path);
     reply.bool(false);
     return "OK";
   }
 
   #export(call: Call): Status {
     const { peer, reply } = call;
-    const isShown = (share: Share): boolean =>
-      isGuest(call) ? share.allows(call) : peer.local !== undefined || share.allowsAddress(peer.address);
+    const isShown = (share: Share): boolean => (isGuest(call) ? share.allows(call) : isOwn(peer) || share.allowsAddress(peer.address));
     for (const share of this.#shares.list.filter(isShown)) {
       reply.bool(true).string(share.path);
       for (const network of share.options.allow) reply.bool(true).string(network);
@@ -99,4 +98,8 @@ export class MountProgram implements Program {
 
 function namesOf(path: string): string[] {
   return path.split("/").filter((name) => name !== "");
+}
+
+function isOwn({ address, localAddress }: Peer): boolean {
+  return address === localAddress || address === "127.0.0.1" || address === "::1";
 }
