@@ -39,7 +39,8 @@ const dataTests = [
   "test/cluster/{synced-writes,power-cut}.test.ts",
   "test/mounts/{checker,kernel-caches,racing-names,sync-and-umount}.test.ts",
   "test/drives/{lasting-damage,raw-devices}.test.ts",
-  "test/nfs/reclaims.test.ts",
+  "test/nfs/{callers,reclaims}.test.ts",
+  "test/volumes/users.test.ts",
   "test/origin/write-order.test.ts",
   "test/rescue/damaged-state.test.ts",
 ];
