@@ -178,7 +178,9 @@ describe.skipIf(whySkipped("next clients") !== null || !hasProgram("python3"))(
     });
 
     test("waits for its file system, its rights and a usable lost+found, and the status says where", async () => {
-      const [victim, other] = await Promise.all([mountOf("waits", "root"), site.server()]);
+      const port = await freePort();
+      const other = await site.start(["server", "start", "--data", site.directory("other-drive"), "--listen", `127.0.0.1:${port}`], port);
+      const victim = await mountOf("waits", "root");
       await killDuringOutage(victim);
       const waiting = await waitingOf(victim);
       for (const rights of ["user", "tenant"] as const) await connectAs(rights);
