@@ -310,5 +310,8 @@ async function openSession(
   return untilAdmitted({ ...parts, pause: () => delay(retryMs) }, async () => {
     await replayLeft(parts, options, () => ways.askClusterId());
     return { remote: await SessionClient.open(own, options), refused, serve };
+  }).catch(async (reason: unknown) => {
+    await refused.close();
+    throw reason;
   });
 }
