@@ -155,7 +155,7 @@ class Harness {
       case "open":
         return twin.openFile(twin.node(op.node), op.truncate);
       case "close":
-        return twin.closeFile(op.file);
+        return this.#settled(twin.closeFile(op.file));
       default:
         return isWorld(op) ? this.#runWorld(op.type) : this.#runContent(op);
     }
@@ -266,17 +266,18 @@ class Harness {
   /** Makes everything durable until what waits for it is done. */
   async #settled(waiting: Promise<void>): Promise<void> {
     let isDone = false;
-    const done = waiting.finally(() => (isDone = true));
+    const done = Promise.allSettled([waiting]).then(() => (isDone = true));
     for (let turn = 0; !isDone && turn < 1000; turn++) {
       await new Promise<void>((resolve) => setImmediate(resolve));
-      this.server.makeDurable();
+      if (!isDone) this.server.makeDurable();
     }
     await done;
+    await waiting;
   }
 
   async remount(): Promise<void> {
     const { twin } = this;
-    while (twin.open.length > 0) await twin.closeFile(0);
+    while (twin.open.length > 0) await this.#settled(twin.closeFile(0));
     twin.forgetAll();
     await this.#settled(twin.vfs.close());
     assert.equal(twin.vfs.holdings.openFiles, 0);
