@@ -48,7 +48,7 @@ async function start(): Promise<void> {
         sec: "sys",
         ...(name === "directory" ? { directory: "files" } : { metadata: name }),
       })),
-      { name: "sealed", metadata: "cluster", squash: "none", "read-only": true },
+      { name: "sealed", metadata: "cluster", squash: "none", sec: "sys", "read-only": true },
     ],
   });
   await connect();
