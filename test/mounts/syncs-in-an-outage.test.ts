@@ -44,6 +44,7 @@ test("sync(2), syncfs(2), umount(2) and SIGTERM end without the server, and no c
 
   process.kill(cluster.serverPid, "SIGSTOP");
   await Promise.all(writers.map(step));
+  await cluster.kill9Server();
   process.kill(restarted.workerPid, "SIGKILL");
   stopped.signal("SIGTERM");
   const errnos: string[] = [];
@@ -59,7 +60,7 @@ test("sync(2), syncfs(2), umount(2) and SIGTERM end without the server, and no c
   killed.kill("SIGKILL");
   await expect.poll(() => killed.signalCode).toBe("SIGKILL");
 
-  process.kill(cluster.serverPid, "SIGCONT");
+  await cluster.startServer();
   await expect.poll(() => [patient, ...writers].map(({ exitCode }) => exitCode), patiently).toEqual([0, 0, 0, 0, 0]);
   await expect.poll(() => hasEnded(unmounted.pid), patiently).toBe(true);
   await Promise.all([served.umount(), restarted.umount()]);

@@ -25,7 +25,7 @@ interface Waiting {
   readonly isAnswered: boolean;
 }
 
-/** No signal ends the wait for these. */
+/** sync(2) of any program waits behind these. */
 export const holdsMachine: ReadonlySet<number> = new Set([opcode.syncfs, opcode.destroy]);
 
 export class EarlyRequests {

@@ -1,9 +1,9 @@
 /**
  * Gives the waits of sync(2), syncfs(2) and umount(2) an end.
  *
- * sync(2) of any program on the machine asks each mount, and no signal ends its wait, or that of
- * umount(2). So they wait only while the servers make progress. Then syncfs(2) fails with EIO, and
- * the mount goes on sending.
+ * sync(2) of any program on the machine asks each mount, and also waits for an unmount that is
+ * under way. So all three wait only while the servers make progress. Then syncfs(2) fails with EIO,
+ * and the mount goes on sending.
  */
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
