@@ -316,7 +316,9 @@ export class CachedVfs extends VfsAssembly implements GuardedVfs {
 
   mayDropLastPage(ino: InodeNumber, sizeBytes: number): boolean {
     const mayVoidCut = this.kernelPages.mayHaveMore(ino, sizeBytes) || this.content.reads.cuts.isHolding(ino);
-    return !mayVoidCut && !this.entries.uses.has(ino, "cachedWriter");
+    // Under a lease without a break, nobody else has extended the file since its pages came.
+    const mayGrow = this.state.peekInode(ino)?.hasPages !== true || this.entries.uses.has(ino, "directWriter");
+    return mayGrow && !mayVoidCut && !this.entries.uses.has(ino, "cachedWriter");
   }
 
   isOpenForWriting(ino: InodeNumber): boolean {

@@ -294,7 +294,7 @@ export interface Vfs {
   isOpen?(ino: InodeNumber): boolean;
   /** One whose files they can cut must have this one. 0 if nobody knows without a wait. */
   knownSizeBytes?(ino: InodeNumber): number;
-  /** Whether a drop of the last page before this size can disturb neither a write nor a cut. */
+  /** The file may be growing, and a drop of its last page disturbs neither a write nor a cut. */
   mayDropLastPage?(ino: InodeNumber, sizeBytes: number): boolean;
   /** Whether another mount may have changed the file since the kernel heard of its size. */
   isShared(ino: InodeNumber): boolean;
