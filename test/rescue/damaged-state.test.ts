@@ -1,5 +1,5 @@
 /** Needs root and FUSE. The only copy of a state has damaged blocks. Both rescues save the rest. */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
@@ -46,7 +46,7 @@ test.skipIf(isSkipped)("a damaged block among the names of a directory costs onl
     expect(repaired).toMatchObject({ code: 3, isRepaired: true, fileCount, counts: { lost: 1, incomplete: 0 } });
     await cluster.restart(node);
     const { path } = await cluster.mount("again");
-    expect(namedCount(join(path, "d")) + readdirSync(path).length - 1).toBe(fileCount);
+    expect(namedCount(join(path, "d")) + globSync("lost+found/*/*", { cwd: path }).length).toBe(fileCount);
     await cluster.cfsMust(["fsck", "--server", node.address]);
   }),
 );
